@@ -6,6 +6,7 @@ import json
 import pickle
 import re
 from functools import cache
+from string.templatelib import Interpolation, Template
 
 import pytest
 
@@ -23,22 +24,34 @@ from kajitori.kit.translations import (
 from kajitori.why.gate.risks import Risk
 from tools.harness.cluster import ROOT
 
-TAINT = Message("tolerate the taint {taint}", taint="gpu")
+TAINT = Message(t"tolerate the taint {'gpu'}")
 JAPANESE = "Taint gpuのTolerationを追加してください。"
 
 
 @cache
-def calls():
-    """Those of `Message` with a literal id."""
+def arguments():
+    """Those of all calls of `Message`."""
     sources = (path.read_text("utf-8") for path in (ROOT / "src/kajitori").rglob("*.py"))
     trees = (ast.parse(text) for text in sources if re.search(r"kit(\.| import )translations", text))
     return [
-        node
+        node.args[0]
         for tree in trees
         for node in ast.walk(tree)
         if isinstance(node, ast.Call) and ast.unparse(node.func) in ("Message", "translations.Message")
-        if isinstance(node.args[0], ast.JoinedStr) or isinstance(getattr(node.args[0], "value", None), str)
     ]
+
+
+def ids_of_source():
+    for argument in arguments():
+        if isinstance(argument, ast.Constant) and isinstance(argument.value, str):
+            yield argument.value
+        elif isinstance(argument, ast.TemplateStr):
+            parts = (each.value if isinstance(each, ast.Constant) else Interpolation("") for each in argument.values)
+            yield Message(Template(*parts)).id
+
+
+def has_words(template):
+    return any(map(str.isalpha, FIELD.sub("", template)))
 
 
 def ids_of_node():
@@ -47,16 +60,28 @@ def ids_of_node():
         yield from (text for text in found if re.search(r"\w \w", text))  # a name needs no translation
 
 
-def test_an_id_is_constant_and_gets_all_its_fields():
-    for call in calls():
-        assert isinstance(call.args[0], ast.Constant), ast.unparse(call)
-        names = {each.arg for each in call.keywords}
-        assert None in names or names == set(FIELD.findall(call.args[0].value)), ast.unparse(call)
+def test_a_text_with_fields_is_a_template_string():
+    for argument in arguments():
+        assert not isinstance(argument, ast.JoinedStr), ast.unparse(argument)
+        assert not (isinstance(argument, ast.Constant) and FIELD.search(str(argument.value))), argument.value
+
+
+def test_the_fields_of_a_template_string_are_numbered_and_formatted():
+    name, seconds = "web", 1.50
+    message = Message(t"{name!r} needs {{a: {seconds:g}}} s, not {name}")
+    assert message == "'web' needs {a: 1.5} s, not web"
+    assert (message.id, message.fields) == ("{0} needs {a: {1}} s, not {2}", {"0": "'web'", "1": "1.5", "2": "web"})
+
+
+def test_an_id_without_words_gets_none_in_its_translation():
+    """Unrelated messages can share such an id."""
+    for english, japanese in read_catalogue("ja").items():
+        assert has_words(english) or not has_words(japanese), english
 
 
 def test_the_catalogue_has_every_id_and_no_other():
-    ids = {*(call.args[0].value for call in calls()), *Risk, *ids_of_node()}
-    with_words = {each for each in ids if re.search("[A-Za-z]", FIELD.sub("", each))}
+    ids = {*ids_of_source(), *Risk, *ids_of_node()}
+    with_words = set(filter(has_words, ids))
     assert sorted(with_words - read_catalogue("ja").keys()) == [], "add these to kit/translations/ja.json"
     assert sorted(read_catalogue("ja").keys() - ids) == [], "remove these from kit/translations/ja.json"
 
@@ -85,7 +110,7 @@ def test_the_same_words_as_plain_text_are_not_translated():
 
 
 def test_a_field_is_never_taken_for_a_template_or_a_sentence():
-    odd = Message("tolerate the taint {taint}", taint="{taint}; and add a node")
+    odd = Message(t"tolerate the taint {'{taint}; and add a node'}")
     assert translate(odd, "ja") == "Taint {taint}; and add a nodeのTolerationを追加してください。"
 
 

@@ -88,12 +88,12 @@ def test_the_english_message_is_repeated_only_for_a_detail_that_the_translation_
     assert [list(cause_lines(each, "ja"))[1:] for each in (plain, detailed)] == [[], ["  | n1 is gone: EOF"]]
     assert translate(as_clause(detailed.message), "ja") == "n1 is gone: EOF"
     assert translate(as_clause(plain.message), "ja") + "。" == translate(plain.message, "ja")
-    notes = [Message("{token} is not available here", token="a"), "new"]
+    notes = [Message(t"{'a'} is not available here"), "new"]
     assert note_lines(notes, "ja") == ["注記: a は、ここでは使えません。", "注記: new."]
 
 
 def test_the_label_of_evidence_is_translated_but_not_its_text():
-    evidence = Evidence(Message("log of {pod}, container {container}", pod="web", container="main"), "add a node")
+    evidence = Evidence(Message(t"log of {'web'}, container {'main'}"), "add a node")
     cause = replace(cause_of("new-check/hot", "it is hot"), evidence=[evidence])
     assert list(cause_lines(cause, "ja"))[1:] == ["  webのコンテナmainのログ:", "  | add a node"]
     (shown,) = add_translations({"causes": [cause.document()]})["causes"][0]["evidence"]
@@ -101,7 +101,7 @@ def test_the_label_of_evidence_is_translated_but_not_its_text():
 
 
 def test_a_credential_in_a_field_is_hidden_in_every_language():
-    note = Message("tolerate the taint {taint}", taint="postgres://shop:hunter2hunter2@db")
+    note = Message(t"tolerate the taint {'postgres://shop:hunter2hunter2@db'}")
     japanese = translate(hide_credentials(note), "ja")
     assert japanese.startswith("Taint postgres://")
     assert "hunter2" not in japanese

@@ -133,7 +133,7 @@ class Transport:
             raise self._timeout_error(method, target) from None
 
     def _timeout_error(self, method: str, target: str) -> Disconnected:
-        problem = Message("no response within {limit} s", limit=f"{self._settings.timeout_s:g}")
+        problem = Message(t"no response within {self._settings.timeout_s:g} s")
         return Disconnected(f"{self.address}: {method} {target}: " + problem)
 
     async def _request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:

@@ -150,9 +150,9 @@ class Section:
         """Reject a document of another kind."""
         accepted = [f"{group}/{version}" for version in versions]
         if self.fields.get("kind") != kind:
-            raise self.error("kind", f"{self.fields.get('kind')!r}: " + Message("must be {value}", value=kind))
+            raise self.error("kind", f"{self.fields.get('kind')!r}: " + Message(t"must be {kind}"))
         if self.fields.get("apiVersion") not in accepted:
-            rule = Message("must be {value}", value=" or ".join(accepted))
+            rule = Message(t"must be {' or '.join(accepted)}")
             raise self.error("apiVersion", f"{self.fields.get('apiVersion')!r}: " + rule)
         return self
 
@@ -166,9 +166,7 @@ class Section:
         """Reject fields with other names than these."""
         for name in self.fields:
             if name not in names:
-                self._strictly(
-                    self.error(name, Message("unknown field; known fields are {names}", names=", ".join(names)))
-                )
+                self._strictly(self.error(name, Message(t"unknown field; known fields are {', '.join(names)}")))
         return self
 
     def text(self, name: str, default: str = "", *, required: bool = False, one_of: Sequence[str] = ()) -> str:
@@ -177,13 +175,13 @@ class Section:
             if required:
                 raise self.error(
                     name,
-                    Message("required") + (Message(": one of {values}", values=", ".join(one_of)) if one_of else ""),
+                    Message("required") + (Message(t": one of {', '.join(one_of)}") if one_of else ""),
                 )
             return default
         if not isinstance(value, str):  # it may be a secret, so only its type is shown
-            raise self.error(name, Message("is a {value}: must be a string, so put it in quotes", value=literal(value)))
+            raise self.error(name, Message(t"is a {literal(value)}: must be a string, so put it in quotes"))
         if one_of and value not in one_of:
-            raise self.error(name, f"{value!r}: " + Message("must be one of {one_of}", one_of=", ".join(one_of)))
+            raise self.error(name, f"{value!r}: " + Message(t"must be one of {', '.join(one_of)}"))
         return value
 
     def binary(self, name: str, remedy: str = "copy the complete value again") -> bytes:

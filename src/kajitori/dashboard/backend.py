@@ -37,9 +37,7 @@ def problem_from(error: Exception) -> Object:
     if isinstance(error, StatusError | Disconnected):
         return problem_of(error)
     log.error("a request failed", exc_info=error)
-    return problem_of(
-        InternalError(Message("the dashboard cannot read the server's response: {error}", error=repr(error)))
-    )
+    return problem_of(InternalError(Message(t"the dashboard cannot read the server's response: {error!r}")))
 
 
 class Backend:

@@ -62,9 +62,7 @@ class Cluster:
         try:
             document: Object = orjson.loads(response.body)
         except orjson.JSONDecodeError:
-            raise Disconnected(
-                Message("{address}: the response is not JSON: is this an API server?", address=self.address)
-            ) from None
+            raise Disconnected(Message(t"{self.address}: the response is not JSON: is this an API server?")) from None
         return document
 
     @asynccontextmanager

@@ -25,9 +25,7 @@ async def ping(cluster: Cluster, _: Params) -> Object:
     try:
         return {"version": (await within(cluster.clock, PING_S, cluster.json("/version"))).get("gitVersion", "")}
     except TimeoutError:
-        raise Disconnected(
-            f"{cluster.address}: " + Message("no response within {limit} s", limit=f"{PING_S:g}")
-        ) from None
+        raise Disconnected(f"{cluster.address}: " + Message(t"no response within {PING_S:g} s")) from None
 
 
 async def identity(cluster: Cluster) -> Object:

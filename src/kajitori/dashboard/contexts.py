@@ -35,13 +35,7 @@ class Contexts:
         """Without a name, the first. Raises NotFound and Disconnected."""
         if name and name not in self._opened:
             if name not in self._others:
-                raise NotFound(
-                    Message(
-                        "the dashboard has no context {name}: choose from {names}",
-                        name=repr(name),
-                        names=", ".join(self.names),
-                    )
-                )
+                raise NotFound(Message(t"the dashboard has no context {name!r}: choose from {', '.join(self.names)}"))
             async with self._opening:
                 try:
                     if name not in self._opened:

@@ -82,7 +82,7 @@ class Course:
         name = params.text("lesson")
         if found := next((each for each in with_built_in(self._own) if each.name == name), None):
             return found
-        raise NotFound(Message("there is no lesson {name}", name=repr(name)))
+        raise NotFound(Message(t"there is no lesson {name!r}"))
 
     async def _lessons(self, cluster: Cluster, _params: Params) -> list[Object]:
         lessons = {each.name: each for each in with_built_in(self._own)}
@@ -118,9 +118,7 @@ class Course:
     async def _start(self, cluster: Cluster, params: Params) -> str:
         lesson = self._named(params)
         if lesson.containers and not cluster.containers:
-            raise BadRequest(
-                Message("the lesson {name} needs the playground: run `kajitori playground`", name=lesson.name)
-            )
+            raise BadRequest(Message(t"the lesson {lesson.name} needs the playground: run `kajitori playground`"))
         await self._reset(cluster)
         return await classroom.start(cluster.client, cluster.clock, lesson)
 

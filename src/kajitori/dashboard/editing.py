@@ -41,11 +41,7 @@ async def _put(cluster: Cluster, params: Params, dry_run: str) -> tuple[Object, 
     edits_status = edited.get("status") != original.get("status")
     if _declared(current) != _declared(original) or (edits_status and current.get("status") != original.get("status")):
         raise Conflict(
-            Message(
-                "{plural} {name} has changed since the edit began: copy your text, and edit again",
-                plural=target.plural,
-                name=repr(target.name),
-            )
+            Message(t"{target.plural} {target.name!r} has changed since the edit began: copy your text, and edit again")
         )
     edited["metadata"]["resourceVersion"] = current["metadata"]["resourceVersion"]
     if "status" in current and not edits_status:

@@ -58,7 +58,7 @@ async def states(cluster: Cluster, params: Params) -> Object:
         cluster.client, *_selection(params), after=max(revision - 1, 0), before=revision + 1, detail="states"
     )
     if not found["items"]:
-        raise NotFound(Message("revision {revision} is no longer in the journal", revision=revision))
+        raise NotFound(Message(t"revision {revision} is no longer in the journal"))
     return {side: yaml_of(found["items"][0][side]) for side in ("before", "after")}
 
 
@@ -84,14 +84,7 @@ async def past_object(cluster: Cluster, params: Params) -> Object:
     for obj in found["items"]:
         if name_of(obj) == name:
             return {"text": yaml_of(obj)}
-    raise NotFound(
-        Message(
-            "the journal does not have {resource} {name} at revision {revision}",
-            resource=resource,
-            name=repr(name),
-            revision=revision,
-        )
-    )
+    raise NotFound(Message(t"the journal does not have {resource} {name!r} at revision {revision}"))
 
 
 async def config_map_uses(cluster: Cluster, params: Params) -> Object:
@@ -109,11 +102,7 @@ async def config_map_uses(cluster: Cluster, params: Params) -> Object:
     keys = [ObjectKey(namespace, chosen)] if chosen else keys
     if len(keys) > CONFIG_MAPS_MAX:
         notes.append(
-            Message(
-                "only {limit} of {count} ConfigMaps were checked: open the others one by one",
-                limit=CONFIG_MAPS_MAX,
-                count=len(keys),
-            )
+            Message(t"only {CONFIG_MAPS_MAX} of {len(keys)} ConfigMaps were checked: open the others one by one")
         )
     items: list[Object] = []
     for key in keys[:CONFIG_MAPS_MAX]:

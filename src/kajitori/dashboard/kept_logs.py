@@ -32,7 +32,7 @@ async def read_selected_runs(
         query = replace(query, labels=params.text("labels"))
     kept = await read_kept_runs(cluster.client, query)
     for node in kept.unread:
-        notes.append(Message("node {node} did not respond, so logs of its deleted pods may be missing", node=node))
+        notes.append(Message(t"node {node} did not respond, so logs of its deleted pods may be missing"))
     return kept, notes
 
 

@@ -36,14 +36,12 @@ def check(arguments: Sequence[str]) -> None:
     """Raises BadRequest."""
     words = next((words for words in COMMANDS if tuple(arguments[: len(words)]) == words), None)
     if words is None:
-        raise BadRequest(Message("the dashboard does not run `kubectl {arguments}`", arguments=" ".join(arguments[:2])))
+        raise BadRequest(Message(t"the dashboard does not run `kubectl {' '.join(arguments[:2])}`"))
     for argument in arguments[len(words) :]:
         flag = "".join(argument.partition("=")[:2])
         is_allowed = flag in ("--namespace=", *COMMANDS[words]) or argument in COMMANDS[words]
         if "\0" in argument or (argument.startswith("-") and not is_allowed):
-            raise BadRequest(
-                Message("the dashboard does not run `kubectl {words}` with {flag}", words=words[0], flag=repr(flag))
-            )
+            raise BadRequest(Message(t"the dashboard does not run `kubectl {words[0]}` with {flag!r}"))
 
 
 async def run(program: Path, access: ClusterAccess, arguments: Sequence[str], stdin: str) -> AsyncGenerator[Object]:

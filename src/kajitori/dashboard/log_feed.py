@@ -126,9 +126,7 @@ class LogFeed(Feed):
                 self._cluster, self._params, tail_lines=tail_lines, limit_bytes=limit_bytes
             )
         except StatusError as error:
-            self._report(
-                keptNotes=[in_all_languages(Message("no log of a deleted pod was read: {error}", error=error))]
-            )
+            self._report(keptNotes=[in_all_languages(Message(t"no log of a deleted pod was read: {error}"))])
             return 0
 
         runs = [each for each in kept.runs if each.get("lines")]
@@ -147,7 +145,7 @@ class LogFeed(Feed):
         if self._search and kept.is_truncated:
             notes.append(Message("the logs of the oldest deleted pods were not searched: open one of them"))
         if self._search and cut_runs:
-            notes.append(Message("logs of which nodes have kept only the end: {count}", count=len(cut_runs)))
+            notes.append(Message(t"logs of which nodes have kept only the end: {len(cut_runs)}"))
         self._report(kept=len(runs), keptNotes=[in_all_languages(each) for each in notes])
         return len(runs)
 

@@ -71,7 +71,7 @@ class RowFeed(Feed):
                 self._target.path("", limit=PAGE, **self._query, **{"continue": token}), TABLE
             )
             if table.get("kind") != "Table":
-                raise NotAcceptable(Message("the server does not list {plural} as a table", plural=self._target.plural))
+                raise NotAcceptable(Message(t"the server does not list {self._target.plural} as a table"))
             if not token:
                 self._columns = Columns(table.get("columnDefinitions") or ())
                 self._report(columns=self._columns.document)
@@ -109,13 +109,7 @@ class RowFeed(Feed):
             self._drop(key)
             return key
         if key not in self._known and key not in self._unsent and max(len(self._known), len(self._unsent)) >= ROWS_MAX:
-            raise BadRequest(
-                Message(
-                    "there are more than {limit} {plural}: choose a namespace",
-                    limit=ROWS_MAX,
-                    plural=self._target.plural,
-                )
-            )
+            raise BadRequest(Message(t"there are more than {ROWS_MAX} {self._target.plural}: choose a namespace"))
         self._unsent[key] = row
         self._changed()
         return key

@@ -81,7 +81,7 @@ class SavedHome(Home):
             try:
                 stored = await asyncio.to_thread(_update_file, self._file, change)
             except _ERRORS as error:
-                return Message("cannot save the files in {file}: {error}", file=self._file, error=error)
+                return Message(t"cannot save the files in {self._file}: {error}")
             self._adopt(own, {path: Entry.read(each) for path, each in stored.items()})
             return ""
 
@@ -115,4 +115,4 @@ async def save_progress(directory: Path, params: Params) -> Object:
     try:
         return await asyncio.to_thread(_update_file, file, change)
     except _ERRORS as error:
-        raise InternalError(Message("cannot save the progress in {file}: {error}", file=file, error=error)) from error
+        raise InternalError(Message(t"cannot save the progress in {file}: {error}")) from error

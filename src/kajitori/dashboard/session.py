@@ -87,7 +87,7 @@ class Session:
 
         if number not in self._terminals:
             if len(self._terminals) >= TERMINALS_MAX:
-                raise BadRequest(Message("a tab has at most {limit} terminals", limit=TERMINALS_MAX))
+                raise BadRequest(Message(t"a tab has at most {TERMINALS_MAX} terminals"))
             terminal = Terminal(self._cluster, self._home.volume, send, read_only=self._read_only)
             self._terminals[number] = terminal, asyncio.create_task(terminal.run())
         return self._terminals[number][0]
@@ -96,7 +96,7 @@ class Session:
         if name not in _FEEDS:
             raise BadRequest(f"there is no feed {name!r}")
         if len(self._feeds) >= FEEDS_MAX:
-            raise TooManyRequests(Message("a tab can show at most {limit} live lists at once", limit=FEEDS_MAX))
+            raise TooManyRequests(Message(t"a tab can show at most {FEEDS_MAX} live lists at once"))
         feed = _FEEDS[name](self._cluster, self._changed.set, params)
         self._feeds[key] = feed, asyncio.create_task(self._run_feed(key, feed))
 
@@ -107,7 +107,7 @@ class Session:
             log.exception("a feed failed")
             self._fail(
                 key,
-                InternalError(Message("the dashboard cannot read the server's response: {error}", error=repr(error))),
+                InternalError(Message(t"the dashboard cannot read the server's response: {error!r}")),
             )
 
     def _fail(self, key: str, error: StatusError) -> None:

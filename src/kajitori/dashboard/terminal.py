@@ -58,6 +58,6 @@ async def _accepted(reader: asyncio.StreamReader) -> None:
     try:
         response = await read_response(reader, _REJECTION_BYTES_MAX)
     except (OSError, BadMessage) as error:
-        raise Disconnected(Message("the API server did not open the terminal: {error}", error=error)) from error
+        raise Disconnected(Message(t"the API server did not open the terminal: {error}")) from error
     if response.status != 101:
         raise error_of(WireResponse(response.status, {}, bytes(response.body)))

@@ -29,10 +29,7 @@ async def journey(client: Client, namespace: str, revision: int) -> Object:
     first = await changes(client, namespace, after=revision - 1, before=revision + 1, detail="states")
     if not first["items"]:
         raise LookupError(
-            Message(
-                "the journal has no change of revision {revision} that you may read in this namespace",
-                revision=revision,
-            )
+            Message(t"the journal has no change of revision {revision} that you may read in this namespace")
         )
     trail, after, examined, end = _Trail(first["items"][0]), revision, 0, ""
     gaps: list[Object] = []

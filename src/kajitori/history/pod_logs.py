@@ -103,7 +103,7 @@ async def find_owners(client: Client, kind: str, name: str, namespace: str, note
             jobs = await list_all(client, batch.JOB, namespace)
             jobs += await _read_deleted_jobs(client, namespace, {name_of(each) for each in jobs}, notes)
         except Forbidden as error:
-            notes.append(Message("runs that were started by hand may be missing: {error}", error=error.message))
+            notes.append(Message(t"runs that were started by hand may be missing: {error.message}"))
         else:
             owners += [f"Job/{name_of(each)}" for each in jobs if is_job_of(each, name)]
     return owners
@@ -127,7 +127,7 @@ async def _read_deleted_jobs(client: Client, namespace: str, existing: set[str],
                 jobs.append(job)
     if unknown := sorted(set(names) - {name_of(each) for each in jobs}):
         listed = ", ".join(unknown[:_NAMES_SHOWN]) + (", …" if len(unknown) > _NAMES_SHOWN else "")
-        notes.append(Message("deleted Jobs whose CronJob is not known were left out: {names}", names=listed))
+        notes.append(Message(t"deleted Jobs whose CronJob is not known were left out: {listed}"))
     return jobs
 
 

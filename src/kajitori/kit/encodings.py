@@ -27,7 +27,7 @@ def decode_text(data: bytes, codec: str = "") -> str:
     except UnicodeDecodeError as error:
         before = error.object[: error.start].decode(codec or error.encoding, "ignore")
         line = _unify_line_ends(before).count("\n") + 1
-        problem = Message("line {line}: the file is not in UTF-8 or UTF-16: save it as UTF-8", line=line)
+        problem = Message(t"line {line}: the file is not in UTF-8 or UTF-16: save it as UTF-8")
         raise NotText(problem, line) from None
     return clean_text(text)
 

@@ -107,16 +107,16 @@ class Machine:
         """Those of the outages that its Nodes do not show."""
         found: list[str] = []
         if self.member and self.member.fault:
-            found.append(Message("its etcd member {fault}", fault=self.member.fault))
+            found.append(Message(t"its etcd member {self.member.fault}"))
         if self.facts and not self.silence:
             for name in self.facts.not_running:
-                found.append(Message("{name} is not running: see `kajitori logs {name}` there", name=name))
+                found.append(Message(t"{name} is not running: see `kajitori logs {name}` there"))
             for name in self.facts.stalled:
-                found.append(Message("{name} is stalled: see `kajitori logs {name}` there", name=name))
+                found.append(Message(t"{name} is stalled: see `kajitori logs {name}` there"))
             if self.facts.is_disk_full:
                 found.append(DISK_FULL)
             if self.facts.volume_problem:
-                found.append(Message("{problem}: see `kajitori status` there", problem=self.facts.volume_problem))
+                found.append(Message(t"{self.facts.volume_problem}: see `kajitori status` there"))
         return found
 
     def warnings(self) -> list[str]:
@@ -124,14 +124,12 @@ class Machine:
         found: list[str] = []
         if self.clock_ahead_s:
             ahead_s = self.clock_ahead_s
-            found.append(
-                Message("its clock is {count} s ahead of the API server's: synchronize the clocks", count=ahead_s)
-            )
+            found.append(Message(t"its clock is {ahead_s} s ahead of the API server's: synchronize the clocks"))
         if self.facts and (problem := self.facts.backup_problem):
             problem = _BACKUP_PROBLEMS.get(problem, problem)
-            found.append(Message("scheduled backups: {problem}: see `kajitori status` there", problem=problem))
+            found.append(Message(t"scheduled backups: {problem}: see `kajitori status` there"))
         if self.facts and (problem := self.facts.certificate_problem):
-            found.append(Message("a certificate: {problem}: see `kajitori certificates` there", problem=problem))
+            found.append(Message(t"a certificate: {problem}: see `kajitori certificates` there"))
         return found
 
     def problems(self) -> list[str]:

@@ -66,11 +66,11 @@ class Signs:
 
     def _on_job(self, _change: WatchEventType, job: Object, old: Object | None) -> None:
         if old and condition_is(job, "Failed") and not condition_is(old, "Failed"):
-            self._add_incident(job, Message("the Job {name} has failed", name=job["metadata"]["name"]))
+            self._add_incident(job, Message(t"the Job {job['metadata']['name']} has failed"))
 
     def _on_pod(self, _change: WatchEventType, pod: Object, old: Object | None) -> None:
         for container, _ in _list_oom_kills(pod) - _list_oom_kills(old or pod):
-            self._add_incident(pod, Message("container {container} ran out of memory", container=container))
+            self._add_incident(pod, Message(t"container {container} ran out of memory"))
 
     def _add_incident(self, obj: Object, cause: str) -> None:
         if len(self._incidents) < _INCIDENTS_MAX:

@@ -48,13 +48,11 @@ class SpaceWatch:
 
     async def _describe(self, forecast: Forecast, view: View) -> Problem:
         subject, is_forecast = Ref("", forecast.kind, forecast.namespace, forecast.name), forecast.full_in_s > 0
-        sizes = {"free": forecast.space.free_bytes >> 20, "capacity": forecast.space.capacity_bytes >> 20}
-        cause: str = Message("its disk is full ({free} of {capacity} MiB are free)", **sizes)
+        free, capacity = forecast.space.free_bytes >> 20, forecast.space.capacity_bytes >> 20
+        cause: str = Message(t"its disk is full ({free} of {capacity} MiB are free)")
         if is_forecast:
             hours = math.ceil(forecast.full_in_s / 3600)
-            cause = Message(
-                "its disk will be full in {hours} h ({free} of {capacity} MiB are free)", hours=hours, **sizes
-            )
+            cause = Message(t"its disk will be full in {hours} h ({free} of {capacity} MiB are free)")
         if not forecast.namespace:
             claims = (each for each in self._forecasts if each.namespace and each.node == forecast.node)
             names = [str(Ref("", each.kind, each.namespace, each.name)) for each in claims if each.space.shares_disk]

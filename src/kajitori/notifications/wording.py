@@ -69,19 +69,19 @@ def describe_problem(problem: Problem, language: str, option: str) -> Note:
         affected.sort(key=lambda each: " kube-system/" in each)
         lines.insert(1, _label(Message("Affects"), list_first(affected, _AFFECTED_MAX)))
     lines.append(_label(Message("Run"), _choose_command(problem.subject) + option))
-    return _make_note(Message("{subject} has a problem", subject=_name(problem.subject)), lines, "failure", language)
+    return _make_note(Message(t"{_name(problem.subject)} has a problem"), lines, "failure", language)
 
 
 def describe_end(subject: Ref, reported: str, language: str) -> Note:
     """`reported` is the line with the cause, as it was sent."""
-    title = translate(Message("the problem of {subject} has ended", subject=_name(subject)), language)
+    title = translate(Message(t"the problem of {_name(subject)} has ended"), language)
     heading = translate(Message("This was reported earlier:"), language)
     return Note(neutralize(title), f"{heading}\n{reported}", "success")
 
 
 def summarize(notes: Sequence[Note], dropped: int, language: str, option: str) -> Note:
-    title = Message("{count} more notifications", count=len(notes) + dropped)
-    lines = [Message("{count} earlier ones were dropped", count=dropped)] if dropped else []
+    title = Message(t"{len(notes) + dropped} more notifications")
+    lines = [Message(t"{dropped} earlier ones were dropped")] if dropped else []
     ending = _make_note(title, [*lines, _label(Message("Run"), f"kajitori why -A{option}")], "info", language)
     return Note(ending.title, "\n".join([*(each.title for each in notes), ending.body]), "info")
 
@@ -101,7 +101,7 @@ def _name(subject: Ref) -> str:
 
 
 def _label(label: str, text: str) -> str:
-    return Message("{label}: {text}", label=label, text=text)
+    return Message(t"{label}: {text}")
 
 
 def _describe_cause(cause: Cause | str, language: str) -> Iterator[str]:
@@ -129,12 +129,12 @@ def _is_harmless(parameter: str, cause: Cause) -> bool:
 
 def _describe_change(change: Change) -> str:
     # An account of `kajitori user` has the person's name as its last part.
-    about = {"user": change.user.removeprefix("system:serviceaccount:kajitori-users:"), "object": change.object}
+    user = change.user.removeprefix("system:serviceaccount:kajitori-users:")
     if change.type == "created":
-        return Message("{user} created {object} at {time}", time=change.time, **about)
+        return Message(t"{user} created {change.object} at {change.time}")
     if change.type == "deleted":
-        return Message("{user} deleted {object} at {time}", time=change.time, **about)
-    text: str = Message("{user} updated {object} at {time}", time=change.time, **about)
+        return Message(t"{user} deleted {change.object} at {change.time}")
+    text: str = Message(t"{user} updated {change.object} at {change.time}")
     for field in change.fields:
         name = field["path"].rpartition(".")[2]
         if field["path"].startswith("spec.") and change.object.group == "apps" and name in _HARMLESS_FIELDS:

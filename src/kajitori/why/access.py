@@ -31,16 +31,16 @@ async def explain_request(view: View, request: Request) -> Explanation:
         verdict = await review(request, view, is_own=is_own)
     except Unreadable as error:
         view.note(str(error))
-        found.has_gap, found.summary = True, Message("is not known to be allowed to {request}", request=request)
+        found.has_gap, found.summary = True, Message(t"is not known to be allowed to {request}")
         return found
     if verdict.get("reason"):
         view.note(verdict["reason"])
     if verdict.get("allowed"):
-        found.summary = Message("may {request}", request=request)
+        found.summary = Message(t"may {request}")
         return found
 
     seen = await denial(request, view)
     seen = replace(seen, check=denied_request.id, root=seen.root or Ref("", "User", "", request.user))
     found.causes.append(await explain_observation(seen, view))
-    found.summary = Message("may not {request}", request=request)
+    found.summary = Message(t"may not {request}")
     return found

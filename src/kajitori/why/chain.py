@@ -33,13 +33,13 @@ class Chain:
     @property
     def summary(self) -> str:
         if self.ok:
-            return Message("reaches {hop}", hop=_name(self.hops[-1]))
+            return Message(t"reaches {_name(self.hops[-1])}")
         worst = [each for each in self.hops if each.state == self.state]
         if self.state == "broken":
-            return Message("fails at {hop}", hop=_name(worst[0]))
+            return Message(t"fails at {_name(worst[0])}")
         if not worst[-1].verdict.is_gap:
-            return Message("reaches {hop}, which has a problem", hop=_name(worst[-1]))
-        return Message("could not be checked completely at {hop}", hop=_name(worst[0]))
+            return Message(t"reaches {_name(worst[-1])}, which has a problem")
+        return Message(t"could not be checked completely at {_name(worst[0])}")
 
     def document(self) -> Object:
         hops = list(map(_summarize, self.hops))
@@ -50,7 +50,7 @@ class Chain:
         return "\n".join(map(printable, self._lines(language)))
 
     def _lines(self, language: str) -> Iterator[str]:
-        yield translate(Message("{request} {outcome}.", request=self.subject, outcome=self.summary), language)
+        yield translate(self.subject + Message(t" {self.summary}."), language)
         yield ""
         for hop in self.hops:
             shown = _summarize(hop)

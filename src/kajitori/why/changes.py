@@ -150,16 +150,16 @@ async def _quote_newcomer(write: Write, view: View) -> list[Evidence]:
 
 def _advise_undo(write: Write, otherwise: str) -> str:
     if write.entry["type"] == "created" and write.ref.kind == "Job":
-        return Message("find out what that Job holds or has changed; otherwise, {fix}", fix=otherwise)
+        return Message(t"find out what that Job holds or has changed; otherwise, {otherwise}")
     if write.is_deletion and write.ref.kind == "Pod":
-        return Message("restore what that pod had in its memory or its own files; otherwise, {fix}", fix=otherwise)
+        return Message(t"restore what that pod had in its memory or its own files; otherwise, {otherwise}")
     if write.only_restarts:
         return Message(
-            "check what the restart has put into effect, such as a Secret or an image; otherwise, {fix}", fix=otherwise
+            t"check what the restart has put into effect, such as a Secret or an image; otherwise, {otherwise}"
         )
     if write.ref.kind in _SOURCES:
-        return Message("undo that change, and restart the pods that use it; otherwise, {fix}", fix=otherwise)
-    return Message("undo that change; otherwise, {fix}", fix=otherwise)
+        return Message(t"undo that change, and restart the pods that use it; otherwise, {otherwise}")
+    return Message(t"undo that change; otherwise, {otherwise}")
 
 
 async def _describe(write: Write, pod: Object | None, view: View, *, is_certain: bool, is_culprit: bool) -> Change:

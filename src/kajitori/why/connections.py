@@ -60,7 +60,7 @@ async def _trace_to_service(
     protocol, port = wanted
     at, entry = Ref.of(service), port_of(service, int(port) if port.isdecimal() else port, protocol)
     if entry is None and service["spec"].get("type") != "ExternalName":
-        problem = Message("it has no {protocol} port {port}", protocol=protocol, port=port)
+        problem = Message(t"it has no {protocol} port {port}")
         return [hop("no_port", at, problem=problem, ports=listed(port_numbers(service)))]
     if entry is None or not servers:
         return await service_hops(view, Backend(*key_of(service), port), Sender.POD)
@@ -87,14 +87,13 @@ async def _trace_to_pod(view: View, pods: tuple[Object, Object], number: int, pr
 
     for (ip, _), hops in zip(pairs[1:], verdicts[1:], strict=True):
         for step in (each for each in hops if each not in verdicts[0]):
-            about = {"family": family_of(ip), "subject": describe_place(place_of(step)), "message": describe(step)}
-            view.note(Message("over {family}, the result differs: {subject}: {message}", **about))
+            place = describe_place(place_of(step))
+            view.note(Message(t"over {family_of(ip)}, the result differs: {place}: {describe(step)}"))
     allowing = [place_of(each) for each in verdicts[0] if each.case == "allowed"]
     for policy in (each for own in policies.values() for each in own or () if Ref.of(each) in allowing):
         # A policy that a node's kernel rejects allows nothing there.
         for event in [each for each in await view.warnings(policy) if each.get("reason") == "PolicyRefused"][:1]:
-            about = {"subject": Ref.of(policy), "message": event.get("message")}
-            view.note(Message("{subject} has the event PolicyRefused: {message}", **about))
+            view.note(Message(t"{Ref.of(policy)} has the event PolicyRefused: {event.get('message')}"))
 
     ports = [Part.of_port(Ref.of(pods[1]), number)] if protocol == "TCP" else []
     between = await _unenforced(view, pods) or await defer_to_plugins(view, verdicts[0], names)

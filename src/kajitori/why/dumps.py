@@ -62,9 +62,7 @@ class DumpView(View):
         super().__init__(_DumpClient(dump, self._kinds, now_s), VirtualClock(now_s), kubectl=())
         self.is_offline = True
         for name in dump.cut_files:
-            self.record_failure(
-                Message("{name} is truncated, because its list has no `kind: List`: write it again", name=name)
-            )
+            self.record_failure(Message(t"{name} is truncated, because its list has no `kind: List`: write it again"))
         workloads = list(filter(has_pod_spec, dump.objects))
         self.manifests = [Ref.of(each) for each in workloads if "status" not in each]
         if workloads and len(self.manifests) == len(workloads) and not dump.cut_files:
@@ -104,7 +102,7 @@ class DumpView(View):
 
     def _verify_absence[T](self, resource: Resource, namespace: str, nothing: T) -> T:
         if self._dump.has_selection((resource.group, resource.kind), namespace if resource.namespaced else ""):
-            raise NotDumped(Message("further {gap}", gap=describe_denial(resource, "list", NotInDump(_LACKING))))
+            raise NotDumped(Message(t"further {describe_denial(resource, 'list', NotInDump(_LACKING))}"))
         return nothing
 
     @override

@@ -176,9 +176,9 @@ class _Report:
         elif verdict.is_remark:
             self._view.note(message)
         elif verdict.is_history:
-            self._view.note(Message("{owner}, earlier: {message}", owner=owner, message=message))
+            self._view.note(Message(t"{owner}, earlier: {message}"))
         else:
-            self._view.note(Message("{owner}: {message} (not seen to break anything)", owner=owner, message=message))
+            self._view.note(Message(t"{owner}: {message} (not seen to break anything)"))
 
     async def _find_differences(self, verdict: Verdict, obj: Object) -> list[Evidence]:
         """No fix of the template helps a pod that has other settings, so that difference is always shown."""
@@ -216,7 +216,7 @@ def _summarize(obj: Object, found: Explanation, view: View) -> str:
         return status.text or Message("shows no problem")
 
     if _has_only_restarted(obj, now_s):
-        return Message("{running} and ready, but has restarted recently", running=status.text)
+        return Message(t"{status.text} and ready, but has restarted recently")
     pods = [each.objects for each in found.walk() if each.kind == "Pod"]
     if workload_kind(obj) and pods and all(each and _has_only_restarted(each[0], now_s) for each in pods):
         return status.text + Message(", but containers have restarted recently")

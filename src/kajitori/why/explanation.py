@@ -65,7 +65,7 @@ class LogLabel(Message):
 
     @classmethod
     def of(cls, pod: str, label: Message) -> LogLabel:
-        found = cls(label.id, **label.fields)
+        found = cls.from_id(label.id, label.fields)
         found.pod = pod
         return found
 

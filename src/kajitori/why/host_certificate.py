@@ -58,7 +58,7 @@ async def certificate_hops(view: View, host: str, rule: Rule, routing: Routing) 
     if doubtful := own_unread or (unread if served is None and name != _OF_LOCAL_CA else []):
         return [_forbidden(doubtful[0])]
     if name == _OF_LOCAL_CA:
-        view.note(Message("{host} has a certificate of the local CA: see `kajitori certificates trust`", host=host))
+        view.note(Message(t"{host} has a certificate of the local CA: see `kajitori certificates trust`"))
         return []
     if served is not None and (served != DEFAULT_CERTIFICATE or not _judge(served, secrets, host, view.now_s)):
         return _judge(served, secrets, host, view.now_s)

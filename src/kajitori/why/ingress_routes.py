@@ -91,16 +91,13 @@ async def through_ingress(
     if other is not None and classes is not None and other not in known and not has_address(ingress):
         advice = Message("install a controller")
         if known:
-            advice = Message("set spec.ingressClassName to one of: {known}", known=", ".join(sorted(known)))
+            advice = Message(t"set spec.ingressClassName to one of: {', '.join(sorted(known))}")
         unserved = hop("absent_class" if other else "no_class", Ref.of(ingress), other=other, advice=advice)
         return Entrance([unserved], is_specific=bool(rule.host))
     hops = [hop("no_address", Ref.of(ingress), other=other)] if other and not has_address(ingress) else []
     if other is not None:
         view.note(
-            Message(
-                "another controller serves Ingress {owner}; its paths were matched as in ingress-nginx",
-                owner=rule.owner,
-            )
+            Message(t"another controller serves Ingress {rule.owner}; its paths were matched as in ingress-nginx")
         )
     if request.scheme == "https" and with_certificate:
         try:
@@ -110,7 +107,7 @@ async def through_ingress(
                 certificates = await declared_certificate_hops(view, request.host, _route([ingress]).tls)
                 hops += map(allow_other_source, certificates) if rule.owner in foreign else certificates
         except NotImplementedError as error:  # the playground cannot read certificates
-            view.note(Message("the certificate was not checked: {error}", error=error))
+            view.note(Message(t"the certificate was not checked: {error}"))
     last = _apply_rule(request, rule, Ref.of(ingress), is_ours=other is None)
     for note in _conditions(request, rule):
         view.note(note)
@@ -120,8 +117,7 @@ async def through_ingress(
 
 async def _note_warnings(view: View, ingress: Object) -> None:
     for event in (await view.warnings(ingress))[:_EVENTS_MAX]:
-        about = {"ingress": key_of(ingress), "reason": event.get("reason"), "message": event.get("message")}
-        view.note(Message("Ingress {ingress} has the event {reason}: {message}", **about))
+        view.note(Message(t"Ingress {key_of(ingress)} has the event {event.get('reason')}: {event.get('message')}"))
 
 
 def _read_wildcards(ingress: Object) -> Object:
@@ -164,7 +160,7 @@ def _routing_only(ingress: Object) -> Object:
 
 def _apply_rule(request: HttpRequest, rule: Rule, at: Ref, *, is_ours: bool) -> Observation:
     settings, backend = rule.settings, rule.backend
-    name = Message("the rule {rule}", rule=f"{rule.host or '*'}{rule.written}")
+    name = Message(t"the rule {rule.host or '*'}{rule.written}")
     if rule.fallback:
         name = Message("the default backend")
 
@@ -184,7 +180,7 @@ def _apply_rule(request: HttpRequest, rule: Rule, at: Ref, *, is_ours: bool) -> 
 
 
 def _join_needs(first: str, second: str) -> str:
-    return Message("{first} and {second}", first=first, second=second)
+    return Message(t"{first} and {second}")
 
 
 def _conditions(request: HttpRequest, rule: Rule) -> list[str]:
@@ -197,7 +193,7 @@ def _conditions(request: HttpRequest, rule: Rule) -> list[str]:
         Message("an allowed source IP"): settings.allowed or settings.denied,
     }
     if needed := [words for words, setting in needs.items() if setting]:
-        notes.append(Message("the Ingress also checks for {needs}", needs=reduce(_join_needs, needed)))
+        notes.append(Message(t"the Ingress also checks for {reduce(_join_needs, needed)}"))
     if request.scheme == "http" and not settings.redirects and rule.needs_https(has_certificate=False):
         notes.append(Message("the Ingress first redirects HTTP to HTTPS"))
     if (
@@ -205,13 +201,7 @@ def _conditions(request: HttpRequest, rule: Rule) -> list[str]:
         and rule.backend
         and not (rule.fallback or settings.rewrite_target or settings.redirects)
     ):
-        notes.append(
-            Message(
-                "the rule does not strip {written}, so the pod receives the path {path}",
-                written=rule.written,
-                path=request.path,
-            )
-        )
+        notes.append(Message(t"the rule does not strip {rule.written}, so the pod receives the path {request.path}"))
     if rule.canary is not None:
-        notes.append(Message("the canary Ingress {owner} takes some of the requests", owner=rule.canary.owner))
+        notes.append(Message(t"the canary Ingress {rule.canary.owner} takes some of the requests"))
     return notes

@@ -62,7 +62,7 @@ class Record:
 
 
 def describe_malformed(ref: Ref, error: Exception) -> str:
-    return Message("{ref} could not be interpreted: {error}", ref=ref, error=repr(error))
+    return Message(t"{ref} could not be interpreted: {error!r}")
 
 
 def _list_troubled(observations: Sequence[Observation]) -> list[Ref]:
@@ -154,12 +154,10 @@ class Inspection:
             except Unreadable as error:
                 view.note_gap(error)
             except NotImplementedError as error:
-                view.note(Message("the check {id} did not run: {error}", id=check.id, error=error))
+                view.note(Message(t"the check {check.id} did not run: {error}"))
                 view.has_gaps = True
             except MALFORMED as error:
-                view.note(
-                    Message("the check {id} could not interpret the object: {error}", id=check.id, error=repr(error))
-                )
+                view.note(Message(t"the check {check.id} could not interpret the object: {error!r}"))
                 view.has_gaps = True
         return found
 
@@ -209,7 +207,7 @@ class Inspection:
                 is_alike = is_a(each, core.POD) and uid not in map(uid_of, replicas)
                 groups[(await self._describe_state(each), uid in warned) if is_alike else uid].append(each)
         if groups and len(self._path) >= _DEPTH_MAX:
-            raise Unreadable(Message("dependencies were followed only through {limit} objects", limit=_DEPTH_MAX))
+            raise Unreadable(Message(t"dependencies were followed only through {_DEPTH_MAX} objects"))
         found: list[tuple[Record, int]] = []
         room, left_out = self._selection.followed_max, 0
         for group in sorted(groups.values(), key=len, reverse=True):
@@ -221,7 +219,7 @@ class Inspection:
             found.append((child, len(group) - 1 if is_a(child.obj, core.POD) else 0))
             room -= child.is_notable
         if left_out:
-            view.note(Message("{left_out} more objects were not examined", left_out=left_out))
+            view.note(Message(t"{left_out} more objects were not examined"))
         return found
 
     async def _describe_state(self, pod: Object) -> Hashable:

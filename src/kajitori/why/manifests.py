@@ -119,9 +119,7 @@ async def _namespace_for_admission(name: str, bundled: Bundled, view: View) -> s
     except Unreadable as error:
         view.note_denial(error)
         return name
-    view.note(
-        Message("the namespace {name} does not exist yet, so admission was checked in the namespace default", name=name)
-    )
+    view.note(Message(t"the namespace {name} does not exist yet, so admission was checked in the namespace default"))
     return "default"
 
 
@@ -129,9 +127,7 @@ async def _validate(resource: Resource, obj: Object, view: View) -> None:
     try:
         await try_creating(view.client, resource, obj, _STRICT)
     except AlreadyExists:
-        view.note(
-            Message("the {kind} already exists; these replicas are counted in addition to its pods", kind=resource.kind)
-        )
+        view.note(Message(t"the {resource.kind} already exists; these replicas are counted in addition to its pods"))
 
 
 def _template(resource: Resource, obj: Object) -> tuple[Object, int | None]:
@@ -159,9 +155,7 @@ def _without_missing(resource: Resource, obj: Object, pod: Object, bundled: Bund
         ]
         new = [each["name"] for each in volumes if "ephemeral" in each or _claim_key(each) in bundled]
         if new:
-            view.note(
-                Message("volumes whose claims would be created later were not checked: {new}", new=", ".join(new))
-            )
+            view.note(Message(t"volumes whose claims would be created later were not checked: {', '.join(new)}"))
             spec["volumes"] = [each for each in volumes if each["name"] not in new]
             spec["volumes"] += [{"name": name, "emptyDir": {}} for name in dict.fromkeys(new)]
         if ("ServiceAccount", spec.get("serviceAccountName") or spec.get("serviceAccount")) in bundled:
@@ -208,7 +202,7 @@ async def _place(client: Client, workloads: Sequence[_Workload], budgets: Mappin
         elif not placed["complete"]:
             verdict = Message("was checked in part")
             result.notes.append(Message("the trial reached its limit of pods or time; more replicas may fit"))
-        result.summary = verdict + Message(": {fitting} of {wanted} pods", fitting=fitting, wanted=wanted)
+        result.summary = verdict + Message(t": {fitting} of {wanted} pods")
         if decision := placed["firstUnschedulable"]:
             result.decision = decision
             workload.observations += _observe_decision(decision)
@@ -232,10 +226,7 @@ def _for_trial(workload: _Workload) -> Object:
     spec, notes = workload.pod["spec"], workload.explanation.notes
     if claims := [each["name"] for each in spec.get("resourceClaims") or ()]:
         notes.append(
-            Message(
-                "devices were not checked, because claims are allocated only for real pods: {claims}",
-                claims=", ".join(claims),
-            )
+            Message(t"devices were not checked, because claims are allocated only for real pods: {', '.join(claims)}")
         )
     if spec.get("schedulingGates"):
         notes.append(Message("the pods would stay pending until their scheduling gates are removed"))

@@ -84,7 +84,7 @@ async def _add_fronts(found: Explanation, obj: Object, view: View) -> None:
         names = listed(f"{each.kind} {each.name}" for each in faulty)
         found.children = [*faulty, *found.children]
         found.summary = (not view.is_past and summary_of(obj).text) or found.summary
-        found.summary += Message(", but there is a problem with {names}", names=names)
+        found.summary += Message(t", but there is a problem with {names}")
 
 
 async def _find_faulty(objects: list[Object], services: set[str], view: View) -> list[Explanation]:

@@ -54,15 +54,12 @@ def policy_hop(
     if policies is None and own.pod is not None:
         return hop("unreadable_policies", at(""), namespace=namespace)
     server = (own if direction is Direction.INGRESS or other is None else other).pod
-    fields = {
-        "protocol": port[0],
-        "port": port[1],
-        "peer": key_of(other.document) if other else Message("every client"),
-    }
+    protocol, number = port
+    peer = key_of(other.document) if other else Message("every client")
     if direction is Direction.INGRESS:
-        traffic = Message("{protocol} port {port} from {peer}", **fields)
+        traffic = Message(t"{protocol} port {number} from {peer}")
     else:
-        traffic = Message("{protocol} port {port} to {peer}", **fields)
+        traffic = Message(t"{protocol} port {number} to {peer}")
     way = Message("ingress") if direction is Direction.INGRESS else Message("egress")
     isolating = []
     doubtful = ""

@@ -163,7 +163,7 @@ async def respond(
     else:
         result = await scan(view, namespace, question.select, question.ignore)
     if view.is_past and not isinstance(result, list):
-        note = Message("as of {time}, only the usage record of today's objects was checked", time=timestamp(view.now_s))
+        note = Message(t"as of {timestamp(view.now_s)}, only the usage record of today's objects was checked")
         result.notes.insert(0, note)
     return Response(result, bool(view.failures))
 

@@ -21,26 +21,23 @@ async def note_rollback(deployment: Object, view: View) -> None:
         return
     # The abandoned template may have had other credentials than the present one.
     mask = await mask_for(abandoned, view)
-    text = Message(
-        "revision {revision} ({images}) was rolled back: ",
-        revision=revision_of(abandoned),
-        images=listed(dict.fromkeys(each["image"] for each in containers_of(template_of(abandoned)["spec"]))),
-    )
+    images = dict.fromkeys(each["image"] for each in containers_of(template_of(abandoned)["spec"]))
+    text = Message(t"revision {revision_of(abandoned)} ({listed(images)}) was rolled back: ")
 
     runs = await kept_runs_of(abandoned, view)
     if not runs:  # its pods did not get as far as a container
         if event := await _find_last_warning(abandoned, view):
             error = mask.hide(event.get("message", ""))
-            view.note(text + Message("at {time}, {error}", time=f"{last_seen(event)}Z", error=error))
+            view.note(text + Message(t"at {last_seen(event)}Z, {error}"))
         return
 
     failed = [each for each in runs if each.has_failed]
     with_error = [each for each in runs if each.log.recent_errors()]
     run = (failed or with_error or runs)[-1]
     ending = _describe_end(run, mask.hide(run.facts["message"]), mask.hide(_last_words(run)))
-    text += Message("at {time}, {error}", time=f"{run.facts['finished'][:19]}Z", error=ending)
+    text += Message(t"at {run.facts['finished'][:19]}Z, {ending}")
     command = f"kajitori logs replicaset/{name_of(abandoned)} -n {namespace_of(deployment)}{view.cluster_option}"
-    view.note(text + Message("; `{command}` prints its log", command=command) if run.lines else text)
+    view.note(text + Message(t"; `{command}` prints its log") if run.lines else text)
 
 
 async def _find_last_warning(replica_set: Object, view: View) -> Object | None:
@@ -75,17 +72,8 @@ def _describe_end(run: KeptRun, message: str, line: str) -> Message:
     facts = run.facts
     container = facts["container"]
     if message or not facts["started"]:
-        return Message(
-            "container {container} did not start: {error}", container=container, error=message or facts["reason"]
-        )
+        return Message(t"container {container} did not start: {message or facts['reason']}")
     if not run.has_failed:
-        return Message(
-            'container {container} ran until it was stopped, and logged "{line}"', container=container, line=line
-        )
-    ending = Message(
-        "container {container} exited with code {code} ({reason})",
-        container=container,
-        code=facts["exitCode"],
-        reason=facts["reason"],
-    )
-    return ending + Message(', after it logged "{line}"', line=line) if line else ending
+        return Message(t'container {container} ran until it was stopped, and logged "{line}"')
+    ending = Message(t"container {container} exited with code {facts['exitCode']} ({facts['reason']})")
+    return ending + Message(t', after it logged "{line}"') if line else ending

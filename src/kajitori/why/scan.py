@@ -69,15 +69,15 @@ class Scan:
 
     @property
     def summary(self) -> str:
-        where: str = Message("the namespace {name}", name=self.namespace) if self.namespace else Message("the cluster")
+        where: str = Message(t"the namespace {self.namespace}") if self.namespace else Message("the cluster")
         where = self.subject or where
         if len(self.findings) == 1:
-            return Message("1 finding in {where}.", where=where)
+            return Message(t"1 finding in {where}.")
         if self.findings:
-            return Message("{count} findings in {where}.", count=len(self.findings), where=where)
+            return Message(t"{len(self.findings)} findings in {where}.")
         if self.is_complete:
-            return Message("No findings in {where}.", where=where)
-        return Message("The state of {where} is unknown: not all was checked.", where=where)
+            return Message(t"No findings in {where}.")
+        return Message(t"The state of {where} is unknown: not all was checked.")
 
     def document(self) -> Object:
         groups = {name: [each.document() for each in getattr(self, name)] for name in ("findings", "progressing")}
@@ -155,7 +155,7 @@ async def examine_all(view: View, namespace: str) -> list[Explanation]:
 
 async def _list_objects(view: View, namespace: str) -> list[Object]:
     for name, reason in (await view.undiscovered()).items():
-        view.record_failure(Message("the kinds of {name} could not be read: {reason}", name=name, reason=reason))
+        view.record_failure(Message(t"the kinds of {name} could not be read: {reason}"))
     listable = (each for each in await view.kinds() if "list" in each.verbs and each.kind not in _SKIPPED)
     kinds = {each.qualified_name: each for each in listable if each.namespaced or not namespace}
     supporting = {each.qualified_name: each for each in (core.NODE, discovery.ENDPOINT_SLICE)}
@@ -174,9 +174,7 @@ async def _list_objects(view: View, namespace: str) -> list[Object]:
             elif str(error) not in view.failures:
                 unlisted.append(resource.plural)
     if unlisted:
-        view.note(
-            Message("these kinds could not be listed, and were not checked: {unlisted}", unlisted=listed(unlisted))
-        )
+        view.note(Message(t"these kinds could not be listed, and were not checked: {listed(unlisted)}"))
     return objects
 
 

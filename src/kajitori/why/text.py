@@ -28,14 +28,9 @@ def render(explanation: Explanation, language: str = "en") -> str:
 
 def _lines(found: Explanation, language: str) -> Iterator[str]:
     subject = Ref("", found.kind, found.namespace, found.name)
-    first = Message("{subject} {summary}.", subject=subject, summary=found.summary)
+    first = Message(t"{subject} {found.summary}.")
     if found.similar:
-        first = Message(
-            "{subject} {summary} (and {count} more in the same state).",
-            subject=subject,
-            summary=found.summary,
-            count=found.similar,
-        )
+        first = Message(t"{subject} {found.summary} (and {found.similar} more in the same state).")
     yield translate(first, language)
     sections = [
         list(_placement(found.fit)) if found.fit else [],
@@ -58,17 +53,17 @@ def _scan_lines(scan: Scan, language: str) -> Iterator[str]:
     yield translate(scan.summary, language)
     yield from (label_line(Message("Unknown"), each, language) for each in scan.failures[:_NOTES_MAX])
     if scan.ignored:
-        yield translate(Message("{count} ignored.", count=len(scan.ignored)), language)
+        yield translate(Message(t"{len(scan.ignored)} ignored."), language)
     for group in scan.findings[:_GROUPS_MAX]:
         affected, pods = listed(group.affected), sum(group.pods.values())
         if pods:
-            affected += Message(" ({count} pods)", count=pods) if pods > 1 else Message(" (1 pod)")
+            affected += Message(t" ({pods} pods)") if pods > 1 else Message(" (1 pod)")
         yield from ("", f"{group.cause.root} [{group.cause.check}]")
         yield "  " + label_line(Message("Affects"), affected, language)
         yield from (f"  {line}" for line in cause_lines(group.cause, language))
     rest = []
     if (left_out := len(scan.findings) - _GROUPS_MAX) > 0:
-        rest.append(translate(Message("... and {count} more findings: see -o json.", count=left_out), language))
+        rest.append(translate(Message(t"... and {left_out} more findings: see -o json."), language))
     for group in scan.progressing[:_NOTES_MAX]:
         rest.append(label_line(Message("In progress"), f"{group.cause.root}: " + group.cause.message, language))
     rest += note_lines(scan.notes[:_NOTES_MAX], language)
@@ -94,7 +89,7 @@ def wrap_sentences(text: str, columns: int, language: str) -> str:
 
 
 def label_line(label: str, text: str, language: str) -> str:
-    return translate(Message("{label}: {text}", label=label, text=text), language)
+    return translate(Message(t"{label}: {text}"), language)
 
 
 def note_lines(notes: Sequence[str], language: str) -> list[str]:
@@ -142,12 +137,11 @@ def _field_lines(field: Object) -> Iterator[str]:
 
 
 def _describe_change(change: Change) -> Message:
-    fields = {"user": change.user, "object": change.object, "time": change.time}
     if change.type == "created":
-        return Message("{user} created {object} at {time}", **fields)
+        return Message(t"{change.user} created {change.object} at {change.time}")
     if change.type == "deleted":
-        return Message("{user} deleted {object} at {time}", **fields)
-    return Message("{user} updated {object} at {time}", **fields)
+        return Message(t"{change.user} deleted {change.object} at {change.time}")
+    return Message(t"{change.user} updated {change.object} at {change.time}")
 
 
 def _placement(fit: Object) -> Iterator[str]:
@@ -159,12 +153,8 @@ def _placement(fit: Object) -> Iterator[str]:
 
 def _rejections(decision: Object, language: str) -> Iterator[str]:
     if decision["result"] == "scheduled":
-        scheduled = Message(
-            "Scheduled at {time}Z: {feasible} of {nodes} nodes were feasible.",
-            time=decision["time"][:19],
-            feasible=decision["feasible"],
-            nodes=decision["nodes"],
-        )
+        time, feasible = decision["time"][:19], decision["feasible"]
+        scheduled = Message(t"Scheduled at {time}Z: {feasible} of {decision['nodes']} nodes were feasible.")
         yield translate(scheduled, language)
     rows = [
         [each["plugin"], str(each["nodes"]), ", ".join(f"{n} {reason}" for reason, n in each["reasons"].items())]
@@ -181,7 +171,7 @@ def _misses(decision: Object, language: str) -> Iterator[str]:
         problems = join(Message(" and "), (each["problem"] for each in miss["obstacles"]))
         if miss["nominated"]:
             problems += Message(", counting the pods nominated for it")
-        yield translate(Message("  {node} {problems}", node=miss["node"], problems=problems), language)
+        yield translate(Message(t"  {miss['node']} {problems}"), language)
 
 
 def _scores(decision: Object, language: str) -> Iterator[str]:
@@ -194,9 +184,7 @@ def _scores(decision: Object, language: str) -> Iterator[str]:
     rows.append(["Total", *(str(each["total"]) for each in ranking)])
     yield from _table(["WEIGHTED SCORE", f"{ranking[0]['node']} (chosen)", *(e["node"] for e in ranking[1:])], rows)
     if decision["ties"] > 1:
-        tie = Message(
-            "{count} nodes had the best total; the tie-breaking rule chose among them.", count=decision["ties"]
-        )
+        tie = Message(t"{decision['ties']} nodes had the best total; the tie-breaking rule chose among them.")
         yield translate(tie, language)
 
 

@@ -14,7 +14,7 @@ def omits_detail(message: str, language: str) -> bool:
 
 def as_clause(message: str) -> Message:
     """Return the message of a finding for use within a sentence. It stays in English where a detail would be lost."""
-    clause = Message("{message}", message=message)
+    clause = Message(t"{message}")
     clause.translations = {
         language: message if omits_detail(message, language) else translate(message, language).removesuffix("。")
         for language in LANGUAGES

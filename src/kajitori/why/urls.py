@@ -58,7 +58,7 @@ async def trace_from_outside(view: View, request: HttpRequest, namespace: str) -
     if not hosts.is_known or not (hops := await _follow_from_host(view, request, hosts, namespace)):
         return await _follow_routes(view, request, namespace)
     if not request.is_ip and not request.is_local:
-        view.note(Message("{host} was not looked up: it must resolve to the cluster's host", host=request.host))
+        view.note(Message(t"{request.host} was not looked up: it must resolve to the cluster's host"))
     return hops
 
 
@@ -70,10 +70,8 @@ def describe_firewalls(request: HttpRequest, nodes: Sequence[Object]) -> list[st
     addressed = [(name, facts) for name, facts in machines if request.host in facts.addresses]
     notes: list[str] = [
         Message(
-            "the firewall of {name} drops incoming connections by default: if other machines get no "
-            "response, run `{command}` there",
-            name=name,
-            command=allow_command(facts.firewall, request.port),
+            t"the firewall of {name} drops incoming connections by default: if other machines get no response, "
+            t"run `{allow_command(facts.firewall, request.port)}` there"
         )
         for name, facts in addressed or machines
         if facts.firewall
@@ -121,7 +119,7 @@ async def _explain_closed(
         case += "/unsure"
     advice = Message("see the addresses with `kubectl get services,ingresses -A`")
     if url := await _find_alternative(view, request, exposures, hosts, namespace):
-        advice = Message("use the URL {url}", url=url)
+        advice = Message(t"use the URL {url}")
     about = {"scheme": request.scheme.upper(), "port": request.port, "host": request.host, "advice": advice}
     if request.is_local:
         view.note(Message("other programs on the host, such as kubectl port-forward, were not checked"))
@@ -220,9 +218,7 @@ async def _follow_routes(
     for other in routed:
         if other is not chosen and other.is_specific == chosen.is_specific:
             subject = describe_place(place_of(other.hops[0]))
-            view.note(
-                Message("{subject} also matches; the host's IP address decides which one is used", subject=subject)
-            )
+            view.note(Message(t"{subject} also matches; the host's IP address decides which one is used"))
     sender = Sender.BUILT_IN_PROXY if chosen.is_built_in else Sender.OTHER_PROXY
     behind = [step for each in dict.fromkeys(chosen.backends) for step in await service_hops(view, each, sender)]
     return [*chosen.hops, *behind]

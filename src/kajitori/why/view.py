@@ -164,7 +164,7 @@ class View:
         self._spent[what] += 1
         if self._spent[what] > most or self.clock.monotonic() - self._began_s > _SLOW_READS_S:
             advice = Message("name an object or use -n") if self.has_listed(core.POD, "") else Message("name an object")
-            limit = Message("not all {what} were read (at most {most}, within a minute): ", what=what, most=most)
+            limit = Message(t"not all {what} were read (at most {most}, within a minute): ")
             raise Unreadable(limit + advice)
 
     async def kinds(self) -> Sequence[Resource]:
@@ -246,9 +246,7 @@ class View:
         with self.noting(Noted()):
             if (found := await self.if_allowed(resource)) is not None:
                 return found
-        self.note(
-            Message("{plural} of other namespaces were not checked: you may not list them", plural=resource.plural)
-        )
+        self.note(Message(t"{resource.plural} of other namespaces were not checked: you may not list them"))
         return await self.if_allowed(resource, namespace) or [] if namespace else []
 
     def has_listed(self, resource: Resource, namespace: str) -> bool:
@@ -343,7 +341,7 @@ class View:
             return NotDumped(describe_denial(resource, verb, error))
         if isinstance(error, Forbidden):
             return Unreadable(describe_denial(resource, verb, error))
-        return self.record_failure(Message("{plural} could not be read: {error}", plural=resource.plural, error=error))
+        return self.record_failure(Message(t"{resource.plural} could not be read: {error}"))
 
 
 async def read_each[T](items: Iterable[T], read: Callable[[T], Awaitable[object]]) -> None:
@@ -361,10 +359,8 @@ async def read_each[T](items: Iterable[T], read: Callable[[T], Awaitable[object]
 
 def describe_denial(resource: Resource, verb: str, error: Forbidden) -> str:
     if isinstance(error, NotInDump):
-        return Message("{kinds} were not checked: {reason}", kinds=resource.plural, reason=error.message)
-    return Message(
-        "{kinds} were not checked: this needs the permission to {verb} {kinds}", kinds=resource.plural, verb=verb
-    )
+        return Message(t"{resource.plural} were not checked: {error.message}")
+    return Message(t"{resource.plural} were not checked: this needs the permission to {verb} {resource.plural}")
 
 
 def last_seen(event: Object) -> str:

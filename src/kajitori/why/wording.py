@@ -18,7 +18,7 @@ def describe(seen: Observation, mask: Mask | None = None) -> Message:
 
 def fill_template(template: Mapping[str, str], parameters: Mapping[str, str]) -> Message:
     """`template` is by language. Without a translation, it stays in English."""
-    text = Message(template["en"], **parameters)
+    text = Message.from_id(template["en"], parameters)
     text.translations = {
         language: fill(template[language], {name: translate(value, language) for name, value in parameters.items()})
         for language in LANGUAGES

@@ -69,7 +69,7 @@ def _check_local_cluster(layout: Layout) -> None:
         for name, stall in read_stalls(layout, require_record(layout)).items():
             warn(f"{name} is stalled: {stall}; see `kajitori logs {name}`")
     if problem := asyncio.run(describe_stopped_api(layout)):
-        raise ReadFailed(Message("the state is unknown, because {problem}", problem=problem))
+        raise ReadFailed(Message(t"the state is unknown, because {problem}"))
 
 
 def find_local_cluster(options: WhyOptions) -> Layout | None:
@@ -92,8 +92,8 @@ async def describe_stopped_api(layout: Layout) -> str | None:
     if not (stopped := await find_stopped_api(layout, SystemClock())):
         return None
     if stopped == "apiserver":
-        return Message("the API server is stopped: run `{command}`", command=start_command(layout, stopped))
-    return Message("etcd is stopped: run `{command}`", command=start_command(layout, stopped))
+        return Message(t"the API server is stopped: run `{start_command(layout, stopped)}`")
+    return Message(t"etcd is stopped: run `{start_command(layout, stopped)}`")
 
 
 def ask_dump(path: Path, question: Question) -> Response:
@@ -113,12 +113,10 @@ def ask_dump(path: Path, question: Question) -> Response:
         raise CommandError(hide_credentials(str(error))) from error
     if not isinstance(response.result, list):
         counts = f"objects: {len(dump.objects)}, logs: {len(dump.logs)}, skipped: {len(dump.skipped)}"
-        response.result.notes.insert(
-            0, Message("the dump was examined as of {now_s} ({counts})", now_s=timestamp(view.now_s), counts=counts)
-        )
+        response.result.notes.insert(0, Message(t"the dump was examined as of {timestamp(view.now_s)} ({counts})"))
         if view.manifests:
             response.result.notes.insert(
-                1, Message("workloads without a status were not checked: {manifests}", manifests=listed(view.manifests))
+                1, Message(t"workloads without a status were not checked: {listed(view.manifests)}")
             )
     return response
 
@@ -137,12 +135,12 @@ def reporting_failed_reads(failures: Sequence[str] = ()) -> Iterator[None]:
         raise ReadFailed(Message("the state is unknown: the server rejected the credentials: renew them")) from error
     except Disconnected as error:
         raise ReadFailed(
-            Message("the state is unknown: {error}: check that the cluster is running and reachable", error=error)
+            Message(t"the state is unknown: {error}: check that the cluster is running and reachable")
         ) from error
     except (StatusError, WhyError) as error:
         is_failure = isinstance(error, StatusError) and (error.status_code >= 500 or error.status_code in (410, 429))
         if is_failure or failures:
-            raise ReadFailed(Message("the state is unknown: {error}", error=hide_credentials(str(error)))) from error
+            raise ReadFailed(Message(t"the state is unknown: {hide_credentials(str(error))}")) from error
         raise
 
 

@@ -75,7 +75,7 @@ async def _ask(
         try:
             fits = await explain_manifests(client, objects, namespace)
         except WhyError as error:
-            notes.append(Message("the fit beside the pods of other namespaces was not checked: {error}", error=error))
+            notes.append(Message(t"the fit beside the pods of other namespaces was not checked: {error}"))
         try:
             source = await read_cluster(client, "the cluster", {namespace_of(each) or namespace for each in objects})
         except CloneError as error:
@@ -98,9 +98,7 @@ async def _simulate(manifests: Sequence[Manifest], namespace: str, source: Sourc
         logging.disable(logging.NOTSET)
     scan.notes.insert(
         0,
-        Message("a copy of {name} was simulated, without webhooks and operators", name=source.name)
-        if source
-        else _EMPTY,
+        Message(t"a copy of {source.name} was simulated, without webhooks and operators") if source else _EMPTY,
     )
     return scan
 

@@ -128,9 +128,7 @@ class Worker:
 
     def _start(self, message: Object) -> None:
         if len(self._requests) >= REQUESTS_MAX:
-            busy = TooManyRequests(
-                Message("the playground serves at most {limit} requests at once: try again", limit=REQUESTS_MAX)
-            )
+            busy = TooManyRequests(Message(t"the playground serves at most {REQUESTS_MAX} requests at once: try again"))
             self._outbox.append({"id": message["id"], "problem": problem_of(busy)})
             return
         request = self._requests[message["id"]] = asyncio.create_task(self._respond(message))

@@ -1,8 +1,10 @@
 """Texts that can be shown in another language.
 
-    fix = Message("tolerate the taint {taint}", taint=key)
+    fix = Message(t"tolerate the taint {key}")
 
-As in gettext, the English template is the id. `LANGUAGE.json` has the translation of each id, with the same fields.
+As in gettext, the English template is the id. Its fields are numbered, so this one is `tolerate the taint {0}`.
+`LANGUAGE.json` has the translation of each id, with the same fields.
+
 A field may be a message too. Any other text stays as it is, and so does a message that has become a plain string
 again, as in an f-string: compose messages with fields, `+` and `join`, and change them with `rewrite`.
 """
@@ -12,6 +14,7 @@ import re
 from collections.abc import Callable, Iterable, Mapping
 from functools import cache
 from pathlib import Path
+from string.templatelib import Interpolation, Template, convert
 from typing import Any, Self, override
 
 LANGUAGES = ("ja",)
@@ -27,14 +30,20 @@ class Message(str):
     translations: Mapping[str, str] = {}
     """By language, for a text that has its own table, as a finding of `why` does."""
 
-    def __new__(cls, id: str, /, **fields: object) -> Self:
-        texts = {name: str(value) for name, value in fields.items()}
-        message = super().__new__(cls, fill(id, texts))
-        message.id, message.fields = id, texts
-        return message
+    def __new__(cls, text: Template | str) -> Self:
+        """A text without fields needs no template string."""
+        if isinstance(text, str):
+            return cls.from_id(text, {})
+        fields = {str(number): _format_field(each) for number, each in enumerate(text.interpolations)}
+        id = "".join(f"{words}{{{name}}}" for words, name in zip(text.strings, fields, strict=False))
+        return cls.from_id(id + text.strings[-1], fields)
 
-    def __getnewargs_ex__(self) -> tuple[tuple[str], dict[str, str]]:
-        return (self.id,), dict(self.fields)
+    @classmethod
+    def from_id(cls, id: str, fields: Mapping[str, str]) -> Self:
+        """For an id that is not in the source, but comes from a table or another process."""
+        message = str.__new__(cls, fill(id, fields))
+        message.id, message.fields = id, fields
+        return message
 
     @override
     def __str__(self) -> str:
@@ -43,10 +52,16 @@ class Message(str):
 
     @override
     def __add__(self, other: str) -> Message:
-        return Message("{first}{second}", first=self, second=other)
+        return Message(t"{self}{other}")
 
     def __radd__(self, other: str) -> Message:
-        return Message("{first}{second}", first=other, second=self)
+        return Message(t"{other}{self}")
+
+
+def _format_field(field: Interpolation[object]) -> str:
+    value = convert(field.value, field.conversion)
+    # `format` would turn a message into a plain string.
+    return format(value, field.format_spec) if field.format_spec else str(value)
 
 
 def fill(template: str, fields: Mapping[str, str]) -> str:
@@ -56,7 +71,7 @@ def fill(template: str, fields: Mapping[str, str]) -> str:
 
 def join(separator: str, texts: Iterable[str]) -> Message:
     fields = {f"text{number}": text for number, text in enumerate(texts)}
-    return Message("{separator}".join(f"{{{name}}}" for name in fields), separator=separator, **fields)
+    return Message.from_id("{separator}".join(f"{{{name}}}" for name in fields), {"separator": separator, **fields})
 
 
 def translate(text: str, language: str) -> str:
@@ -82,7 +97,7 @@ def rewrite(text: str, change: Callable[[str], str]) -> str:
     if changed == text:
         return text
     if isinstance(text, Message):
-        message = Message(text.id, **{name: rewrite(value, change) for name, value in text.fields.items()})
+        message = Message.from_id(text.id, {name: rewrite(value, change) for name, value in text.fields.items()})
         if message == changed:
             return message
     return changed
@@ -98,7 +113,7 @@ def encode_message(text: str) -> Any:
 def decode_message(document: Any) -> str:
     if isinstance(document, str):
         return document
-    return Message(document["id"], **{name: decode_message(value) for name, value in document["fields"].items()})
+    return Message.from_id(document["id"], {name: decode_message(value) for name, value in document["fields"].items()})
 
 
 @cache

@@ -27,15 +27,12 @@ _PHRASES = {each.value: each.phrase for each in HTTPStatus}
 _EMBEDDABLE = ("image/", "font/", "text/css", "text/javascript", "application/javascript")
 _TEXTS: Mapping[str, Callable[[str], Message]] = {
     "outside": lambda subject: Message(
-        "this browser is outside the cluster, and has no Internet: it cannot reach {subject}. Open the host of an "
-        "Ingress, a NodePort, a LoadBalancer, or a port of `kubectl port-forward`",
-        subject=subject,
+        t"this browser is outside the cluster, and has no Internet: it cannot reach {subject}. "
+        t"Open the host of an Ingress, a NodePort, a LoadBalancer, or a port of `kubectl port-forward`"
     ),
-    "cors": lambda subject: Message(
-        "blocked by CORS: the response has no Access-Control-Allow-Origin for {subject}", subject=subject
-    ),
-    "redirects": lambda subject: Message("{subject} redirects too many times", subject=subject),
-    "timeout": lambda subject: Message("{subject} took too long to respond", subject=subject),
+    "cors": lambda subject: Message(t"blocked by CORS: the response has no Access-Control-Allow-Origin for {subject}"),
+    "redirects": lambda subject: Message(t"{subject} redirects too many times"),
+    "timeout": lambda subject: Message(t"{subject} took too long to respond"),
 }
 
 

@@ -30,7 +30,7 @@ class EngineProcess:
             if reply.get("isOutOfMemory"):
                 if self.memory_max == MEMORY_BYTES_MAX:
                     self._machine.report_gap(
-                        Message("a process with more than {limit} MiB of memory", limit=MEMORY_BYTES_MAX >> 20)
+                        Message(t"a process with more than {MEMORY_BYTES_MAX >> 20} MiB of memory")
                     )
                 raise self._machine.kill_for_memory()
             if "memory" in reply:

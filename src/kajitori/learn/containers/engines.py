@@ -40,7 +40,7 @@ class Engines:
     @asynccontextmanager
     async def _connect(self, name: str) -> AsyncIterator[Worker]:
         if (send := self._send) is None:
-            raise EngineFailure(Message("{name} runs only in the playground's page", name=name))
+            raise EngineFailure(Message(t"{name} runs only in the playground's page"))
         number = next(self._numbers)
         self._replies[number] = asyncio.Queue()
         try:
@@ -65,7 +65,7 @@ class Engines:
             place = Message("a tab")
             if self.is_small_device:
                 place = Message("this device has less than 4 GB of memory, so the playground")
-            limit = Message("{place} runs at most {most} of these processes at once", place=place, most=most)
+            limit = Message(t"{place} runs at most {most} of these processes at once")
             raise EngineFailure(f"{name}: " + limit + Message(": stop another one"))
         self._running[name] += 1
         try:
@@ -91,7 +91,7 @@ class Worker:
         try:
             return await within(self._clock, BUSY_S, self._receive(on_reply))
         except TimeoutError:
-            reason = Message("the playground ends a process that computes for {limit} s without a pause", limit=BUSY_S)
+            reason = Message(t"the playground ends a process that computes for {BUSY_S} s without a pause")
             raise EngineFailure(f"{self._name}: " + reason + Message(": look for an endless loop"), 137) from None
 
     async def _receive(self, on_reply: Callable[[Object], None]) -> Object:

@@ -17,7 +17,7 @@ _SIMULATED = {NGINX_PREFIX + name for name in ("rewrite-target", "use-regex")}
 
 def _of_config_map(config_map: Object) -> Iterator[str]:
     if namespace_of(config_map) == "kube-system" and name_of(config_map) in _DNS_SETTINGS:
-        yield Message("the DNS settings of {config_map}", config_map=name_of(config_map))
+        yield Message(t"the DNS settings of {name_of(config_map)}")
     elif namespace_of(config_map) == "ingress-nginx" and name_of(config_map) != "kube-root-ca.crt":
         yield Message("the settings of ingress-nginx")
 
@@ -33,12 +33,12 @@ def _of_ingress(ingress: Object) -> Iterator[str]:
 
 def _of_claim(claim: Object) -> Iterator[str]:
     if (name := claim["spec"].get("storageClassName")) in ("hostpath", "csi-hostpath-sc"):
-        yield Message("the provisioner of the StorageClass {name} (use {limit})", name=name, limit=local_path.CLASS)
+        yield Message(t"the provisioner of the StorageClass {name} (use {local_path.CLASS})")
 
 
 def _of_storage_class(storage_class: Object) -> Iterator[str]:
     if (name := storage_class["provisioner"]) not in (local_path.PROVISIONER, NO_PROVISIONER):
-        yield Message("the provisioner {name} (use {limit})", name=name, limit=local_path.PROVISIONER)
+        yield Message(t"the provisioner {name} (use {local_path.PROVISIONER})")
 
 
 GAPS: dict[Resource, Callable[[Object], Iterator[str]]] = {

@@ -85,18 +85,13 @@ class ImageStore:
     def put(self, place: Place, reference: str, content: str) -> str:
         """Returns the ID. Raises Failure."""
         if not (name := full_name(reference)):
-            raise Failure(
-                Message(
-                    "invalid reference format: {reference}: use a name in lower case, such as shop:1",
-                    reference=repr(reference),
-                )
-            )
+            raise Failure(Message(t"invalid reference format: {reference!r}: use a name in lower case, such as shop:1"))
         image_id = hashlib.sha256(content.encode()).hexdigest()
         others = sum(len(text) for key, text in self._saved.items() if key.startswith(_CONTENT) and image_id not in key)
         if others + len(content) > SIZE_MAX or len({*self.names[place], name}) > NAMES_MAX:
-            limit = Message("the playground holds {count} images with {size} MiB", count=NAMES_MAX, size=SIZE_MAX >> 20)
+            limit = Message(t"the playground holds {NAMES_MAX} images with {SIZE_MAX >> 20} MiB")
             fix = Message("remove some with `docker rmi` and `minikube image rm`")
-            raise Failure(Message("cannot store {name}: {limit}: {fix}", name=reference, limit=limit, fix=fix))
+            raise Failure(Message(t"cannot store {reference}: {limit}: {fix}"))
         self._saved[_CONTENT + image_id] = content
         self.names[place][name] = image_id
         self._save_index()

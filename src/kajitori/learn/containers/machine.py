@@ -84,4 +84,4 @@ def machine_of(call: Call) -> ContainerMachine:
 
 def not_simulated(call: Call, what: str) -> Failure:
     call.machine.report_gap(what)
-    return Failure(Message("{what}: not simulated in the playground", what=what), 2)
+    return Failure(Message(t"{what}: not simulated in the playground"), 2)

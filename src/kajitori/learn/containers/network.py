@@ -171,7 +171,7 @@ class Fabric:
         if listener is None or request.hops > HOPS_MAX:
             return failed(
                 Fault.NO_CONNECTION,
-                Message("nothing listens at {address}:{port}", address=address, port=port),
+                Message(t"nothing listens at {address}:{port}"),
                 FailureType.REFUSED,
             )
         response = await listener(request)
@@ -325,13 +325,11 @@ class PodNetwork:
     async def send(self, request: Request, count: int = 1) -> Destination:
         host, port = request.url.host, request.url.port
         if not (self._without_dns(host) or await self.reaches_dns()):
-            notes = [Message("DNS servers outside the cluster ({host})", host=host)] * (self.dns_server != dns.SERVER)
+            notes = [Message(t"DNS servers outside the cluster ({host})")] * (self.dns_server != dns.SERVER)
             return Destination([failed(Fault.UNKNOWN_HOST, Message("the DNS server is not reachable"))], notes=notes)
         if not (address := self._without_dns(host) or next(iter(self._look_up(host)), "")):
             is_outside = self.is_outside(host)
-            return Destination(
-                [failed(Fault.UNKNOWN_HOST, "")], notes=[Message("the Internet ({host})", host=host)] * is_outside
-            )
+            return Destination([failed(Fault.UNKNOWN_HOST, "")], notes=[Message(t"the Internet ({host})")] * is_outside)
         is_local = address in (*LOCALHOST, *ANY_ADDRESS)
         request = replace(request, client="127.0.0.1" if is_local else self.address)
         if is_local and self.listeners is self.fabric.forwarded:
@@ -342,7 +340,7 @@ class PodNetwork:
             return Destination([await self.fabric.deliver(address, port, request) for _ in range(count)])
         found = await self._router().route(replace(request.url, host=address), request.headers.get("host", host))
         if ip_network(address).is_global and found.responses[0].fault is Fault.TIMEOUT:
-            found = replace(found, notes=[Message("the Internet ({address})", address=address)])
+            found = replace(found, notes=[Message(t"the Internet ({address})")])
         found = await self.fabric.send(found, request, count)
         for response in found.responses:
             self._note(Address(address, port, "TCP"), response.failure)

@@ -237,9 +237,7 @@ class ContainerNodes:
             is_lost = is_terminal(pod) and not worker.state.sandboxes
             raise BadRequest(error.message + self.notices.translate(_NOT_SAVED) * is_lost) from None
         except KeyError:
-            raise BadRequest(
-                self.notices.translate(Message('container "{name}" is gone', name=name) + _NOT_SAVED)
-            ) from None
+            raise BadRequest(self.notices.translate(Message(t'container "{name}" is gone') + _NOT_SAVED)) from None
 
     async def stop_docker_containers(self) -> None:
         await self._host.close()

@@ -15,61 +15,47 @@ _REASONS = {"unbuilt": IMAGE_NOT_BUILT, "unloaded": IMAGE_NOT_LOADED, "always": 
 _REMEMBERED_MAX = 4096
 _VALUE_MAX = 200
 _TEXTS: Mapping[str, Callable[..., Message]] = {
-    "offer": lambda image: Message("`placeholder {image}` runs a stand-in under this name", image=image),
+    "offer": lambda image: Message(t"`placeholder {image}` runs a stand-in under this name"),
     "image": lambda image: Message(
-        "the image {image} is not simulated in the playground. If its name is right, `placeholder {image}` runs a "
-        "stand-in under this name",
-        image=image,
+        t"the image {image} is not simulated in the playground. If its name is right, "
+        t"`placeholder {image}` runs a stand-in under this name"
     ),
     "tag": lambda image: Message(
-        "the playground does not know the tag of {image}: it does not exist, or is not simulated. `placeholder "
-        "{image}` runs a stand-in under this name",
-        image=image,
+        t"the playground does not know the tag of {image}: it does not exist, or is not simulated. "
+        t"`placeholder {image}` runs a stand-in under this name"
     ),
     "unbuilt": lambda image: Message(
-        "the image {image} has not been built: run `docker build -t {image} .`, or use a tag that `docker images` "
-        "lists",
-        image=image,
+        t"the image {image} has not been built: run `docker build -t {image} .`, "
+        t"or use a tag that `docker images` lists"
     ),
     "unloaded": lambda image: Message(
-        "the image {image} is built, but the nodes do not have it: run `kind load docker-image {image}`, or, unless "
-        "imagePullPolicy is Never, `docker push {image}`",
-        image=image,
+        t"the image {image} is built, but the nodes do not have it: run `kind load docker-image {image}`, or, "
+        t"unless imagePullPolicy is Never, `docker push {image}`"
     ),
     "always": lambda image: Message(
-        "the nodes have the image {image}, but imagePullPolicy is Always: set it to IfNotPresent, or run `docker push"
-        " {image}`",
-        image=image,
+        t"the nodes have the image {image}, but imagePullPolicy is Always: set it to IfNotPresent, "
+        t"or run `docker push {image}`"
     ),
-    "placeholder": lambda image: Message("a placeholder runs instead of the image {image}", image=image),
+    "placeholder": lambda image: Message(t"a placeholder runs instead of the image {image}"),
     "program": lambda program, image: Message(
-        "the program {program} is not in the image {image}, or is not simulated in the playground",
-        program=program,
-        image=image,
+        t"the program {program} is not in the image {image}, or is not simulated in the playground"
     ),
     "node": lambda node: Message(
-        "the playground has no node {node}. Its nodes have other names, which `kubectl get nodes` lists", node=node
+        t"the playground has no node {node}. Its nodes have other names, which `kubectl get nodes` lists"
     ),
     "hostPath": lambda path, node, holder: Message(
-        "this pod is on {node}, and does not see the files that {holder} has in {path}. If your tutorial expects one "
-        "node, run `kubectl cordon -l kubernetes.io/hostname!={holder}`, and create the pod again",
-        path=path,
-        node=node,
-        holder=holder,
+        t"this pod is on {node}, and does not see the files that {holder} has in {path}. If your tutorial expects one "
+        t"node, run `kubectl cordon -l kubernetes.io/hostname!={holder}`, and create the pod again"
     ),
     "inside": lambda host: Message(
-        "This terminal is inside the cluster's network. From your own computer, {host} would not be reachable",
-        host=host,
+        t"This terminal is inside the cluster's network. From your own computer, {host} would not be reachable"
     ),
     "nodePort": lambda tool, port: Message(
-        "On a real {tool} cluster, the node port {port} is on localhost only if it was mapped when the cluster was "
-        "created. Otherwise, use `kubectl port-forward`",
-        tool=tool,
-        port=port,
+        t"On a real {tool} cluster, the node port {port} is on localhost only if it was mapped when the cluster was "
+        t"created. Otherwise, use `kubectl port-forward`"
     ),
     "imitation": lambda image: Message(
-        "Sample images such as {image} are imitated here: they have fewer paths, and shorter responses and logs",
-        image=image,
+        t"Sample images such as {image} are imitated here: they have fewer paths, and shorter responses and logs"
     ),
     "components": lambda: Message(
         "The playground's store, proxy, DNS server, storage provisioner and dashboard do not run as pods"
@@ -82,11 +68,10 @@ _TEXTS: Mapping[str, Callable[..., Message]] = {
         "Usage is simulated here. It counts only the programs of pods, so an idle node shows none"
     ),
     "log": lambda: Message("The playground's components log only their starts, stops and problems"),
-    "table": lambda problem: Message("the images of this site are ignored: {problem}", problem=problem),
-    "gap": lambda subject: Message("not simulated in the playground: {subject}", subject=subject),
+    "table": lambda problem: Message(t"the images of this site are ignored: {problem}"),
+    "gap": lambda subject: Message(t"not simulated in the playground: {subject}"),
     "scripted": lambda image: Message(
-        "the image {image} is a placeholder here: the pod's status is scripted, and its programs are not simulated",
-        image=image,
+        t"the image {image} is a placeholder here: the pod's status is scripted, and its programs are not simulated"
     ),
 }
 

@@ -121,9 +121,7 @@ class Disks:
         if (volume := self._lasting.get(name)) is None:
             return
         if name in self.last_users and any(path.startswith(_STATIC_PODS) for path in volume.texts):
-            self.notices.report(
-                self.last_users[name], "gap", Message("static pods (/{static_pods})", static_pods=_STATIC_PODS)
-            )
+            self.notices.report(self.last_users[name], "gap", Message(t"static pods (/{_STATIC_PODS})"))
         if self._has_unsaved_database(name, volume):
             self._write(name, volume)
         elif name not in self._unsaved:

@@ -70,13 +70,10 @@ def read_lessons(files: Iterable[tuple[Path, bytes]], problems: list[str] | None
             lesson = read_lesson(file, decode_file(file, content))
             if other := found.get(lesson.name):
                 raise BadConfiguration(
-                    f"{file}: "
-                    + Message(
-                        "name: {file} is also named {name}: rename one of them", file=other.file, name=repr(lesson.name)
-                    )
+                    f"{file}: " + Message(t"name: {other.file} is also named {lesson.name!r}: rename one of them")
                 )
             if len(found) == LESSONS_MAX:
-                raise BadConfiguration(f"{file}: " + Message("at most {limit} lessons can be added", limit=LESSONS_MAX))
+                raise BadConfiguration(f"{file}: " + Message(t"at most {LESSONS_MAX} lessons can be added"))
             found[lesson.name] = lesson
         except BadConfiguration as error:
             if problems is None:

@@ -56,7 +56,7 @@ class Moment:
     async def _judge_one(self, query: Query) -> Verdict:
         value, error = await self._evaluate(query)
         if value is not MISSING and not isinstance(value, bool):
-            error = Message("{source}: the result is not true or false", source=query.expression.source)
+            error = Message(t"{query.expression.source}: the result is not true or false")
         return Verdict(value is True, error)
 
     async def judge_input(self, query: Query, entered: str) -> Verdict:

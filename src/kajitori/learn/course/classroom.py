@@ -69,21 +69,16 @@ async def running(client: Client, lesson: Lesson) -> str:
 async def start(client: Client, clock: Clock, lesson: Lesson) -> str:
     """Ends any lesson before it. Returns the run. Raises StatusError and Disconnected."""
     if missing := await missing_for(client, lesson):
-        needed = Message("{count} etcd members", count=lesson.etcd)
+        needed = Message(t"{lesson.etcd} etcd members")
         if missing == "nodes":
-            needed = Message("at least {count} nodes, all simulated", count=lesson.nodes)
-        problem = Message("the lesson {name} needs a test cluster with {needed}", name=lesson.name, needed=needed)
+            needed = Message(t"at least {lesson.nodes} nodes, all simulated")
+        problem = Message(t"the lesson {lesson.name} needs a test cluster with {needed}")
         raise BadRequest(problem + Message(": see `kajitori test --help`"))
     kinds = {(each.api_version, each.kind): each for each in await served_kinds(client) if each.namespaced}
     for obj in lesson.setup:
         if (obj["apiVersion"], obj["kind"]) not in kinds:
             raise BadRequest(
-                Message(
-                    "{file}: setup: {kind} in {api_version} is no namespaced kind",
-                    file=lesson.file,
-                    kind=obj["kind"],
-                    api_version=obj["apiVersion"],
-                )
+                Message(t"{lesson.file}: setup: {obj['kind']} in {obj['apiVersion']} is no namespaced kind")
             )
     await clean_up(client)
     await _start_components(client)
@@ -92,9 +87,7 @@ async def start(client: Client, clock: Clock, lesson: Lesson) -> str:
     async def is_gone() -> bool:
         with suppress(NotFound):
             if not is_deleting(await client.get(core.NAMESPACE, name)):
-                raise Conflict(
-                    Message("the namespace {name} exists, and is not that of a lesson: delete it first", name=name)
-                )
+                raise Conflict(Message(t"the namespace {name} exists, and is not that of a lesson: delete it first"))
             return False
         return True
 
@@ -104,7 +97,7 @@ async def start(client: Client, clock: Clock, lesson: Lesson) -> str:
     await until(
         clock,
         is_gone,
-        Message("the namespace {name} is still being deleted: see `kajitori why namespace/{name}`", name=name),
+        Message(t"the namespace {name} is still being deleted: see `kajitori why namespace/{name}`"),
     )
     annotations = {} if lesson.placeholders is None else {PLACEHOLDERS: " ".join(lesson.placeholders)}
     nodes = (await client.list(core.NODE)).items
@@ -118,7 +111,7 @@ async def start(client: Client, clock: Clock, lesson: Lesson) -> str:
     await until(
         clock,
         has_account,
-        Message("the namespace {name} gets no ServiceAccount: check the controller manager", name=name),
+        Message(t"the namespace {name} gets no ServiceAccount: check the controller manager"),
     )
     for obj in lesson.setup:
         await client.create(kinds[obj["apiVersion"], obj["kind"]], obj, name)

@@ -68,7 +68,7 @@ class Lesson:
 def read_lesson(file: Path, text: str) -> Lesson:
     """`file` gives the format, and is named in errors. Raises BadConfiguration."""
     if len(text.encode()) > BYTES_MAX:
-        raise BadConfiguration(f"{file}: " + Message("a lesson may have {limit} KiB: split it", limit=BYTES_MAX >> 10))
+        raise BadConfiguration(f"{file}: " + Message(t"a lesson may have {BYTES_MAX >> 10} KiB: split it"))
     if file.suffix.lower() in SUFFIXES:
         markdown = MarkdownLesson(file, text)
         try:
@@ -117,7 +117,7 @@ def _unavailable_variables(lesson: Lesson, number: int, place: str) -> Iterator[
 
 
 def _require(variable: str, requirement: str) -> str:
-    return Message("`{variable}` needs `requires: {fields}`", variable=variable, fields=f"{{{requirement}}}")
+    return Message(t"`{variable}` needs `requires: {{{requirement}}}`")
 
 
 def parse_lesson(file: Path, text: str) -> Lesson:
@@ -128,8 +128,7 @@ def parse_lesson(file: Path, text: str) -> Lesson:
         raise BadConfiguration(f"{file}: not YAML: {yaml_problem(error)}: " + YAML_ADVICE) from error
     if len(documents) != 1 or not isinstance(documents[0], dict):
         raise BadConfiguration(
-            f"{file}: "
-            + Message("must be one YAML mapping: begin it with `apiVersion: {api_version}`", api_version=API_VERSION)
+            f"{file}: " + Message(t"must be one YAML mapping: begin it with `apiVersion: {API_VERSION}`")
         )
     return _lesson(file, documents[0])
 
@@ -144,12 +143,12 @@ def _lesson(file: Path, fields: Object) -> Lesson:
     steps = tuple(map(read_step, top.sections("steps")))
     requires = top.section("requires").only("nodes", "etcd", "containers")
     if not 1 <= len(steps) <= STEPS_MAX:
-        raise top.error("steps", Message("must have 1 to {limit} steps", limit=STEPS_MAX))
+        raise top.error("steps", Message(t"must have 1 to {STEPS_MAX} steps"))
     for number in ("nodes", "etcd"):
         if requires.number(number, 1) < 1:
             raise requires.error(number, Message("must be 1 or more"))
     if not 0 <= top.number("minutes", 0) <= MINUTES_MAX:
-        raise top.error("minutes", Message("must be from 0 to {limit}", limit=MINUTES_MAX))
+        raise top.error("minutes", Message(t"must be from 0 to {MINUTES_MAX}"))
     if top.flag("timed"):
         _check_timed(top)
     return Lesson(

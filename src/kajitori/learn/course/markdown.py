@@ -104,9 +104,7 @@ class MarkdownLesson:
                         break
                     content.append(inner)
                 else:
-                    raise self._error(
-                        number, Message("the code block does not end: add a line {fence} after it", fence=fence[1])
-                    )
+                    raise self._error(number, Message(t"the code block does not end: add a line {fence[1]} after it"))
                 code = textwrap.dedent("\n".join(content))
                 block.code.append((number + 1, code))
                 block.prose += ["```", code, "```"]
@@ -133,7 +131,7 @@ class MarkdownLesson:
             if missing := next((name for name in ("task", "checks") if not step.get(name)), None):
                 raise self._error(
                     self._lines[f"steps[{number}]"],
-                    Message("the step needs a part `### {missing}`", missing=missing.title()),
+                    Message(t"the step needs a part `### {missing.title()}`"),
                 )
 
     def _part(self, step: Object, prefix: str, block: _Block) -> None:
@@ -142,7 +140,7 @@ class MarkdownLesson:
         if name is None or bool(rest) != (name == "file"):
             known = "Task, Checks, Hint, Solution, Mistakes, Outcome, File NAME or Settings"
             raise self._error(
-                block.line, f"{block.title!r}: " + Message("the heading of a step's part must be {known}", known=known)
+                block.line, f"{block.title!r}: " + Message(t"the heading of a step's part must be {known}")
             )
         if name in ("task", "hint", "outcome"):
             self._set(step, prefix + name, block.text, block.line)

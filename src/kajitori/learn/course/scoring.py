@@ -50,14 +50,14 @@ class LearnerScore(Score):
     def install(self, source: str, namespace: str) -> None:
         """Raises BadRequest, and then keeps the function of before."""
         if len(source) > CHARACTERS_MAX:
-            raise BadRequest(Message("{file} may have {limit} characters", file=FILE, limit=CHARACTERS_MAX))
+            raise BadRequest(Message(t"{FILE} may have {CHARACTERS_MAX} characters"))
         names: dict[str, Any] = {"__name__": "score"}
         try:
             _guarded(lambda: exec(compile(source, FILE, "exec"), names))  # noqa: S102
         except ScoringError as error:
             raise BadRequest(str(error)) from None
         if not callable(names.get("score")):
-            raise BadRequest(Message("{file} must define the function score(pod, node)", file=FILE))
+            raise BadRequest(Message(t"{FILE} must define the function score(pod, node)"))
         self.remove()
         self._function, self._source, self._namespace = names["score"], source, namespace
 
@@ -92,14 +92,8 @@ def _called(function: Callable[[object, object], object], pod: PodView, cluster:
     )
     found = _guarded(lambda: function(_shown(pod), node))
     if isinstance(found, bool) or not isinstance(found, Real) or not 0 <= float(found) <= SCORE_MAX:
-        raise ScoringError(
-            Message(
-                "score() returned {found} for {node}: return a number from 0 to {limit}",
-                found=reprlib.Repr(maxlist=2, maxother=40).repr(found),
-                node=node.name,
-                limit=SCORE_MAX,
-            )
-        )
+        shown = reprlib.Repr(maxlist=2, maxother=40).repr(found)
+        raise ScoringError(Message(t"score() returned {shown} for {node.name}: return a number from 0 to {SCORE_MAX}"))
     return round(float(found))
 
 
@@ -114,7 +108,7 @@ def _guarded[T](run: Callable[[], T]) -> T:
     def count(frame: FrameType, _event: str, _argument: object) -> Any:
         nonlocal left
         if (left := left - 1) < 0:
-            raise _Endless(Message("stopped after {limit} steps: is there an endless loop?", limit=LINES_MAX))
+            raise _Endless(Message(t"stopped after {LINES_MAX} steps: is there an endless loop?"))
         return count if frame.f_code.co_filename == FILE else None
 
     before = sys.gettrace()

@@ -150,7 +150,7 @@ def read_step(section: Section) -> Step:
     section.only(*_FIELDS)
     checks, files = tuple(map(_check, section.sections("checks"))), section.section("files")
     if not 1 <= len(checks) <= CHECKS_MAX:
-        raise section.error("checks", Message("must have 1 to {limit} checks", limit=CHECKS_MAX))
+        raise section.error("checks", Message(t"must have 1 to {CHECKS_MAX} checks"))
     for name in files.fields:
         if not _FILE_NAME(name):
             raise files.error(
@@ -165,10 +165,10 @@ def read_step(section: Section) -> Step:
         )
     mistakes = tuple(_mistake(each, start) for each in section.sections("mistakes"))
     if len(mistakes) > MISTAKES_MAX:
-        raise section.error("mistakes", Message("may have {limit} mistakes: remove some", limit=MISTAKES_MAX))
+        raise section.error("mistakes", Message(t"may have {MISTAKES_MAX} mistakes: remove some"))
     alternatives = tuple(Template(each.strip()) for each in section.texts("alternatives"))
     if len(alternatives) > ALTERNATIVES_MAX:
-        raise section.error("alternatives", Message("may have {limit} items: remove some", limit=ALTERNATIVES_MAX))
+        raise section.error("alternatives", Message(t"may have {ALTERNATIVES_MAX} items: remove some"))
     scoring, accepted = section.section("scoring").only("start", "solution"), section.section("accept")
     return Step(
         texts={name: read_text(section, name) for name in ("title", "task", *filter(section.has, _OPTIONAL_TEXTS))},
@@ -196,7 +196,7 @@ def _check(section: Section) -> Check:
     section.only("text", "found", *forms, *_REQUEST)
     if len(given := list(filter(section.has, forms))) != 1:
         choice = Message("`expression`, which must become true, `during`, which must stay true, or `input`")
-        raise section.error("", Message("needs either {choice}, which the learner enters", choice=choice))
+        raise section.error("", Message(t"needs either {choice}, which the learner enters"))
     return Check(
         text=read_text(section, "text"),
         query=_query(section, given[0]),
@@ -241,7 +241,7 @@ def _read_urls(section: Section) -> tuple[Template, ...]:
     if len(texts) != 1 and section.has("input"):
         raise section.error("url", Message("a check with `input` takes one URL"))
     if not 1 <= len(texts) <= URLS_MAX:
-        raise section.error("url", Message("must have 1 to {limit} URLs", limit=URLS_MAX))
+        raise section.error("url", Message(t"must have 1 to {URLS_MAX} URLs"))
     urls = tuple(map(Template, texts))
     for each in urls:
         _parse_url(section, "url", each.example("1"))

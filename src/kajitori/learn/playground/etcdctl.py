@@ -47,15 +47,14 @@ async def _run(storage: Storage, call: Call) -> int:
         return 0
     if command not in _FLAGS:
         problem = Message(
-            "`etcdctl {command}` is not available here: the store is in memory, and only the API server writes it",
-            command=command,
+            t"`etcdctl {command}` is not available here: the store is in memory, and only the API server writes it"
         )
         raise Failure(f"Error: {call.context.translate(problem)}\n{_USAGE}")
     flags = options(f"etcdctl {command}", f"{_SHARED} {_FLAGS[command]}", call.arguments)
     if flags.text("write-out", "simple") not in _FORMATS:
         raise Failure(f"Error: --write-out must be one of {', '.join(_FORMATS)}", 2)
     if ignored := " ".join(f"--{each}" for each in _CONNECTION if each in flags):
-        call.err(call.context.translate(Message("[Ignored in the playground: {ignored}]\n", ignored=ignored)))
+        call.err(call.context.translate(Message(t"[Ignored in the playground: {ignored}]\n")))
     try:
         await (_get if command == "get" else _watch)(storage, call, flags, _range_of(flags))
     except Compacted:

@@ -43,11 +43,7 @@ class SavedStorage(MemoryStorage):
         added_pods = (bool(new) - bool(old)) * change.key.startswith(_PODS)
         added_bytes = (len(new.value) if new else 0) - (len(old.value) if old else 0)
         if new and not old and (self._pods + added_pods > PODS_MAX or self._bytes + added_bytes > BYTES_MAX):
-            limit = Message(
-                "the playground holds at most {pods} pods and {size} MiB of objects: ",
-                pods=PODS_MAX,
-                size=BYTES_MAX >> 20,
-            )
+            limit = Message(t"the playground holds at most {PODS_MAX} pods and {BYTES_MAX >> 20} MiB of objects: ")
             raise TooLarge(translate(limit + Message("scale down, delete some, or press Reset"), self.language))
         revision = await super().commit(change, expect)
         self._changed.add(change.key)

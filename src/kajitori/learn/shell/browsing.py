@@ -15,8 +15,7 @@ async def show_in_browser(call: Call, url: str) -> None:
 async def run(call: Call) -> int:
     if list(call.arguments[:1]) == ["-a"] and len(call.arguments) == 2:
         problem = Message(
-            "{name}: there are no desktop applications here; skip this step, as the cluster already runs",
-            name=call.name,
+            t"{call.name}: there are no desktop applications here; skip this step, as the cluster already runs"
         )
         raise Failure(call.context.translate(problem), 2)
     if len(call.arguments) != 1:

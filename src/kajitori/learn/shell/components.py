@@ -55,7 +55,7 @@ async def require_apiserver(call: Call) -> None:
     """Raises Failure with kubectl's message while the playground's API server is stopped."""
     if call.context.containers and await is_apiserver_stopped(call.context.client):
         command = start_command(APISERVER, "")
-        advice = call.context.translate(Message("The API server is stopped: run `{command}`.", command=command))
+        advice = call.context.translate(Message(t"The API server is stopped: run `{command}`."))
         raise Failure(f"The connection to the server was refused - did you specify the right host or port?\n{advice}")
 
 

@@ -50,7 +50,7 @@ async def run(call: Call) -> int:
     if not flags.words:
         raise Failure(Message("curl: no URL specified; see `curl --help`"), 2)
     if not 1 <= flags.number("repeat", 1) <= REPEAT_MAX:
-        raise Failure(Message("curl: --repeat must be from 1 to {limit}", limit=REPEAT_MAX), 2)
+        raise Failure(Message(t"curl: --repeat must be from 1 to {REPEAT_MAX}"), 2)
     code = 0
     for word in flags.words:
         try:
@@ -63,9 +63,7 @@ async def run(call: Call) -> int:
 async def _form_part(call: Call, field: str) -> str:
     if not (found := _FIELD.fullmatch(field)):
         raise Failure(
-            Message(
-                "curl: -F {field} is not available here; only NAME=TEXT and NAME=@FILE, with ;type=, are", field=field
-            ),
+            Message(t"curl: -F {field} is not available here; only NAME=TEXT and NAME=@FILE, with ;type=, are"),
             2,
         )
     name, path, text, media_type = found.groups("")
@@ -138,7 +136,7 @@ def _print(call: Call, flags: Flags, request: Request, response: Response) -> in
     written = re.sub(r"%\{(http|response)_code\}", f"{response.status:03}", flags.text("write-out"))
     if unknown := re.search(r"%\{\w+\}", written):
         raise Failure(
-            Message("curl: {unknown} is not available here; only {known} is", unknown=unknown[0], known="%{http_code}"),
+            Message(t"curl: {unknown[0]} is not available here; only %{{http_code}} is"),
             2,
         )
     call.out(written.replace("\\n", "\n").replace("\\t", "\t"))

@@ -15,7 +15,7 @@ async def run(call: Call) -> int:
         raise Failure(f"{call.name}: {terminal.translate(usage) if terminal else usage}", 2)
     ask = terminal.ask if terminal else call.stdin.ask if isinstance(call.stdin, Keyboard) else None
     if ask is None:
-        raise Failure(Message("{name}: the input is not a terminal: use `kubectl exec -it`", name=call.name))
+        raise Failure(Message(t"{call.name}: the input is not a terminal: use `kubectl exec -it`"))
     files = call.machine.files
     path = call.path(call.arguments[0])
     original = _read(files, path)
@@ -27,14 +27,7 @@ async def run(call: Call) -> int:
         return 0
     copy = next(each for number in count(1) if not files.kind(each := f"{path}.{number}"))
     files.write(copy, str(text))
-    raise Failure(
-        Message(
-            "{name}: {path} was changed while you edited it: your text is saved as {copy}",
-            name=call.name,
-            path=path,
-            copy=copy,
-        )
-    )
+    raise Failure(Message(t"{call.name}: {path} was changed while you edited it: your text is saved as {copy}"))
 
 
 def _read(files: FileSystem, path: str) -> str:

@@ -23,9 +23,7 @@ async def run(call: Call) -> int:
         if port in owners:
             rows.append(("kubectl", str(owners[port].pid), "root", "IPv4", "TCP", f"{host}:{port} (LISTEN)"))
         elif port in call.machine.network.listeners:
-            note = Message(
-                "[Another terminal, node or docker uses port {port}: see `jobs` and `docker ps`.]\n", port=port
-            )
+            note = Message(t"[Another terminal, node or docker uses port {port}: see `jobs` and `docker ps`.]\n")
             call.err(call.context.translate(note))
     lines = dict.fromkeys(row[1] for row in rows) if "t" in flags else aligned([_HEADER, *rows])
     call.out("".join(f"{line}\n" for line in lines if rows))

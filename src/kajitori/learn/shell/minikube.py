@@ -69,7 +69,7 @@ async def run(call: Call) -> int:
         note = Message("This is not minikube. The cluster already runs, with metrics, Ingress and this dashboard.\n")
         call.err(context.translate(note))
         if ignored := needless["ignored"]:
-            call.err(context.translate(Message("Ignored:{ignored}\n", ignored=ignored)))
+            call.err(context.translate(Message(t"Ignored:{ignored}\n")))
         if words[0] == "start":
             use_alias(call, profile, namespace="default")
         elif line == "status":
@@ -81,8 +81,7 @@ async def run(call: Call) -> int:
             context.containers
         )
         problem = Message(
-            "minikube: only {further}`ip` and `service NAME` are available here; this cluster is not minikube",
-            further=further,
+            t"minikube: only {further}`ip` and `service NAME` are available here; this cluster is not minikube"
         )
         raise Failure(context.translate(problem), 2)
     return 0
@@ -146,7 +145,7 @@ async def _add_node(call: Call) -> None:
     name = next(each for number in count(1) if (each := f"worker-{number}") not in taken)
     metadata = {"name": name, "annotations": {ADOPT: FAKE}}
     await client.create(core.NODE, {"apiVersion": "v1", "kind": "Node", "metadata": metadata})
-    note = Message("Added {name} to the playground's nodes. `kubectl delete node {name}` removes it.\n", name=name)
+    note = Message(t"Added {name} to the playground's nodes. `kubectl delete node {name}` removes it.\n")
     call.out(call.context.translate(note))
 
 
@@ -156,12 +155,8 @@ async def _mount(call: Call, folders: dict[str, Mount], mapping: str) -> None:
     if not source or target == "/" or files.kind(call.path(source)) != DIRECTORY:
         raise Failure(Message("Usage: minikube mount EXISTING_DIRECTORY:/DIRECTORY_ON_THE_NODES"), 2)
     if target in folders:
-        raise Failure(Message("minikube: {target} is already mounted: end that command first", target=target))
-    note = Message(
-        "Until Ctrl-C, new pods find {source} at the hostPath {target}. + opens another terminal.\n",
-        source=source,
-        target=target,
-    )
+        raise Failure(Message(t"minikube: {target} is already mounted: end that command first"))
+    note = Message(t"Until Ctrl-C, new pods find {source} at the hostPath {target}. + opens another terminal.\n")
     call.out(call.context.translate(note))
     folders[target] = files.locate(files.resolve(call.path(source)))
     try:
@@ -215,8 +210,8 @@ async def _print_urls(call: Call) -> None:
         if not (own := _urls_of(service, address)):
             port = (service["spec"].get("ports") or [{"port": 80}])[0]["port"]
             forward = f"kubectl port-forward -n {namespace_of(service)} service/{name} 8080:{port}"
-            fix = Message("give it the type NodePort, or run `{command}`", command=forward)
-            raise Failure(Message("minikube: the Service {name} has no node port: {fix}", name=name, fix=fix))
+            fix = Message(t"give it the type NodePort, or run `{forward}`")
+            raise Failure(Message(t"minikube: the Service {name} has no node port: {fix}"))
         call.out("".join(f"{url}\n" for url in own))
         await _require_running_pod(call, service)
         urls += own

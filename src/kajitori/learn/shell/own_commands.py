@@ -53,7 +53,7 @@ async def run(call: Call) -> int:
     if name in _OF_PLAYGROUND and call.context.containers:
         return await _OF_PLAYGROUND[name](call, arguments)
     if name not in _FLAGS:
-        problem = call.context.translate(Message("the command `kajitori {name}` is not available here", name=name))
+        problem = call.context.translate(Message(t"the command `kajitori {name}` is not available here"))
         if not call.context.containers:
             problem += call.context.translate(Message(": run other commands in a shell on the cluster's machine"))
         raise Failure(f"Error: {problem}\n{suggest(call.context, name, _FLAGS) or usage}", 2)
@@ -61,7 +61,7 @@ async def run(call: Call) -> int:
     if flags.is_on("help"):
         call.out(
             usage
-            + call.context.translate(Message("\nFlags of {name}:\n", name=name))
+            + call.context.translate(Message(t"\nFlags of {name}:\n"))
             + "".join(f"  {each}\n" for each in spellings(_FLAGS[name]))
         )
         return 0
@@ -111,18 +111,13 @@ async def _objects(call: Call, flags: Flags) -> list[Object]:
         try:
             found += objects_in(await call.read(name) + "\n")  # with a newline, it cannot be taken for a path
         except FileNotFoundError:
-            raise BadArguments(Message("the file {name} does not exist", name=name)) from None
+            raise BadArguments(Message(t"the file {name} does not exist")) from None
         except (ValueError, YamlError) as error:
             raise Failure(f"Error: {name}: {error}") from None
     for obj in found:
         if (own := obj["metadata"].get("namespace")) and own != flags.text("namespace", own):
             raise Failure(
-                Message(
-                    "Error: {kind} {name} is in the namespace {own}: leave out -n",
-                    kind=obj["kind"],
-                    name=obj["metadata"]["name"],
-                    own=own,
-                )
+                Message(t"Error: {obj['kind']} {obj['metadata']['name']} is in the namespace {own}: leave out -n")
             )
     return found
 

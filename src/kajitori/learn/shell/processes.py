@@ -37,7 +37,7 @@ def new_root(programs: Iterable[str]) -> Volume:
 def signal_number(word: str) -> int:
     number = SIGNALS.get(word.upper().removeprefix("SIG"), {str(each): each for each in SIGNALS.values()}.get(word))
     if number is None:
-        raise Failure(Message("the signal {word} is not simulated", word=word))
+        raise Failure(Message(t"the signal {word} is not simulated"))
     return number
 
 
@@ -56,7 +56,7 @@ def spawn(call: Call, command: Sequence[str], run: Run | None = None, pid: int =
     """Starts `run`, or else the command's program. Raises Failure, unless it is given a `pid`."""
     machine = call.machine
     if not pid and len(machine.processes) >= PROCESSES_MAX:
-        raise Failure(Message("sh: can't fork: at most {limit} processes can run here", limit=PROCESSES_MAX), 2)
+        raise Failure(Message(t"sh: can't fork: at most {PROCESSES_MAX} processes can run here"), 2)
     process = Process(pid or next(machine.pids), command)
     machine.processes[process.pid] = process
     own = replace(call, pid=process.pid)
@@ -99,7 +99,7 @@ async def _run_file(call: Call) -> int:
     if not (path := find_program(call, name)):
         raise Failure(machine.report_missing(name) or f"sh: {name}: not found", 127)
     if not machine.files.stat(path).mode & 0o111:
-        fix = Message("\n[Files from the editor or an upload are not executable: run `chmod +x {name}`]", name=name)
+        fix = Message(t"\n[Files from the editor or an upload are not executable: run `chmod +x {name}`]")
         raise Failure(
             f"sh: {name}: Permission denied{machine.terminal.translate(fix) if machine.terminal else ''}", 126
         )

@@ -47,7 +47,7 @@ def _parse(name: str, words: list[str]) -> tuple[str, list[str], list[str]]:
         if (flag := words.pop(0)) in ("--", "-"):
             break
         if not set(flag[1:]) <= {*_OPTIONS, *"cilos"}:
-            raise Failure(Message("{name}: the option {flag} is not available here", name=name, flag=flag), 2)
+            raise Failure(Message(t"{name}: the option {flag} is not available here"), 2)
         letters += flag[1:]
         if "o" in flag and words:
             options.append(words.pop(0))

@@ -47,7 +47,7 @@ class Pipe[T: "str | Output"]:
             raise BrokenPipe
         is_over = self._size > TEXT_MAX
         if is_over and not (isinstance(piece, Output) and piece.is_error and self._size < 2 * TEXT_MAX):
-            raise Failure(Message("the output is not being read, and exceeds {limit} MiB", limit=TEXT_MAX >> 20))
+            raise Failure(Message(t"the output is not being read, and exceeds {TEXT_MAX >> 20} MiB"))
         self._size += _size_of(piece)
         self._pieces.append(piece)
         self._changed.set()
@@ -101,7 +101,7 @@ class Input(Pipe[str]):
         while piece := await self.read(prompt):
             pieces.append(piece)
             if (size := size + len(piece)) > TEXT_MAX:
-                raise Failure(Message("the input exceeds {limit} MiB", limit=TEXT_MAX >> 20))
+                raise Failure(Message(t"the input exceeds {TEXT_MAX >> 20} MiB"))
             if is_enough(piece):
                 break
         return "".join(pieces)

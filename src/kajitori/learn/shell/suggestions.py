@@ -13,4 +13,4 @@ def suggest(context: Context, typed: str, known: Iterable[str]) -> str:
     word = typed.lstrip("-").lower()[:100]
     swapped = [each for each in by_letters if sorted(each) == sorted(word)]
     found = swapped or get_close_matches(word, by_letters, 1, 0.75)
-    return context.translate(Message("Did you mean `{word}`?", word=by_letters[found[0]])) if found else ""
+    return context.translate(Message(t"Did you mean `{by_letters[found[0]]}`?")) if found else ""

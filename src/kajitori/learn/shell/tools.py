@@ -64,9 +64,7 @@ class _Tool(Job):
         return _UNKNOWN_OPTION.sub(self._reject_option, message)
 
     def _reject_option(self, found: re.Match[str]) -> str:
-        problem = Message(
-            "{program}: the option '{name}' is unknown or not available here", program=found[1], name=found[2]
-        )
+        problem = Message(t"{found[1]}: the option '{found[2]}' is unknown or not available here")
         return translate(problem, self.call.machine.language())
 
 
@@ -185,7 +183,7 @@ def _count(call: Call) -> int:
 
 def _device_start(path: str, count: int) -> str:
     if count > SIZE_MAX:
-        raise Failure(Message("head: give a plain number for {path}, at most {limit}", path=path, limit=SIZE_MAX))
+        raise Failure(Message(t"head: give a plain number for {path}, at most {SIZE_MAX}"))
     size = len(encode(DEVICES[path]()))
     return "".join(DEVICES[path]() for _ in range(size and count // size + 1))
 

@@ -26,17 +26,13 @@ def options(name: str, declared: str, arguments: Sequence[str], words_max: int |
         )
         problem = str(error)
         if error.unknown:
-            offer = Message("it takes {options}", options=known) if known else Message("it takes no options")
-            problem = Message("the option {name} is not available here; {offer}", name=error.unknown, offer=offer)
+            offer = Message(t"it takes {known}") if known else Message("it takes no options")
+            problem = Message(t"the option {error.unknown} is not available here; {offer}")
         raise Failure(f"{name}: " + problem, 2) from None
     flags.words += flags.rest
     if words_max is not None and len(flags.words) > words_max:
         raise Failure(
-            Message(
-                "{name}: the further argument {words} is not available here",
-                name=name,
-                words=repr(flags.words[words_max]),
-            ),
+            Message(t"{name}: the further argument {flags.words[words_max]!r} is not available here"),
             2,
         )
     return flags

@@ -32,9 +32,7 @@ def server_at(pod: Object, port: int) -> Object | Response:
     name, containers = name_of(pod), pod["spec"]["containers"]
     statuses = {each["name"]: each for each in status_of(pod).get("containerStatuses") or ()}
     if any(not each.get("imageID", "").startswith(SCRIPTED_IMAGE) for each in statuses.values() if each.get("imageID")):
-        why = Message(
-            "Pod {name} runs real containers, and no real request is sent here: use `kubectl port-forward`", name=name
-        )
+        why = Message(t"Pod {name} runs real containers, and no real request is sent here: use `kubectl port-forward`")
         return failed(Fault.NOT_SIMULATED, why)
     declared = {
         each["containerPort"]: container
@@ -47,12 +45,12 @@ def server_at(pod: Object, port: int) -> Object | Response:
         ports = ", ".join(map(str, sorted(declared)))
         return failed(
             Fault.NO_CONNECTION,
-            Message("Pod {name} listens on port {ports}, not {port}", name=name, ports=ports, port=port),
+            Message(t"Pod {name} listens on port {ports}, not {port}"),
         )
     if "running" not in (statuses.get(container["name"], {}).get("state") or ()):
         return failed(
             Fault.NO_CONNECTION,
-            Message("the container {name} of Pod {other_name} is not running", name=container["name"], other_name=name),
+            Message(t"the container {container['name']} of Pod {name} is not running"),
         )
     return container
 
@@ -101,8 +99,7 @@ async def _values_at_start(pod: Object, container: Object, name: str, view: View
             if use["state"] == "unknown":
                 view.note(
                     Message(
-                        "the journal does not show what ConfigMap {name} held earlier, so its current values are used",
-                        name=name,
+                        t"the journal does not show what ConfigMap {name} held earlier, so its current values are used"
                     )
                 )
     return {key: value for key, value in values.items() if value is not None}

@@ -77,9 +77,7 @@ async def _ask_container(client: Client, routed: Response, request: HttpRequest)
     status, _, body = await client.raw("GET", f"{proxy}{to.path or request.path}?{request.query}")
     if status != HTTPStatus.SERVICE_UNAVAILABLE or b"error trying to reach service" not in body:
         return Response(status, body.decode(errors="replace"), routed.pod)
-    closed = failed(
-        Fault.NO_CONNECTION, Message("Pod {pod} has no HTTP server on port {port}", pod=routed.pod, port=to.port)
-    )
+    closed = failed(Fault.NO_CONNECTION, Message(t"Pod {routed.pod} has no HTTP server on port {to.port}"))
     return behind_proxy(closed) if to.is_proxied else closed
 
 
@@ -150,17 +148,11 @@ class Router:
         hosts = [rule["host"] for rule in rules if rule.get("host")]
         if not (await self._is_node(name) or request.virtual_host(hosts)):
             if address_in(name):
-                return _only(
-                    failed(Fault.TIMEOUT, Message("no Service, pod or node has the address {name}", name=name))
-                )
-            why = Message(
-                "the namespace {namespace} has no Service {name}, and no Ingress has that host",
-                namespace=self._namespace,
-                name=name,
-            )
+                return _only(failed(Fault.TIMEOUT, Message(t"no Service, pod or node has the address {name}")))
+            why = Message(t"the namespace {self._namespace} has no Service {name}, and no Ingress has that host")
             return _only(failed(Fault.UNKNOWN_HOST, why))
         if request.port != (443 if request.scheme == "https" else 80):
-            return _only(failed(Fault.NO_CONNECTION, Message("no Service has the node port {port}", port=request.port)))
+            return _only(failed(Fault.NO_CONNECTION, Message(t"no Service has the node port {request.port}")))
         return await self.route_by_ingress(request, host)
 
     async def route_by_ingress(self, request: HttpRequest, host: str) -> Destination:
@@ -177,7 +169,7 @@ class Router:
         return _only(
             _from_proxy(
                 HTTPStatus.NOT_FOUND,
-                Message("no Ingress has a rule for {host}{path}", host=routed.host, path=routed.path),
+                Message(t"no Ingress has a rule for {routed.host}{routed.path}"),
             )
         )
 
@@ -223,9 +215,7 @@ class Router:
             endpoints = [each for each in endpoints if each[0] in pods and node_name(pods[each[0]]) == node]
             if not endpoints:
                 subject = f"{namespace_of(service)}/{name_of(service)} ({policy}: Local, {node})"
-                return _only(
-                    failed(Fault.TIMEOUT, Message("Service {subject} has no ready endpoints", subject=subject))
-                )
+                return _only(failed(Fault.TIMEOUT, Message(t"Service {subject} has no ready endpoints")))
         responses = [
             await self._pod(pods[each[0]], each, is_proxied=is_proxied)
             if each[0] in pods
@@ -244,7 +234,7 @@ class Router:
         if not (self._has_host and ip == HOST_ADDRESS):
             return failed(
                 Fault.NOT_SIMULATED,
-                Message("the request would go to {ip}, which is no simulated pod", ip=with_port(ip, port)),
+                Message(t"the request would go to {with_port(ip, port)}, which is no simulated pod"),
             )
         host = {"metadata": {"name": ip, "namespace": "(outside)"}, "spec": {"containers": [], "hostNetwork": True}}
         if not is_proxied and (
@@ -267,7 +257,7 @@ class Router:
         listed = await view.some(core.SERVICE) or await view.all(core.SERVICE, key.namespace)
         services = {ObjectKey(namespace_of(each), name_of(each)): each for each in listed}
         if (service := services.get(key)) is None:
-            return failed(Fault.UNKNOWN_HOST, Message("Service {key} does not exist", key=key))
+            return failed(Fault.UNKNOWN_HOST, Message(t"Service {key} does not exist"))
         is_headless = service["spec"].get("clusterIP") == "None" and not is_proxied
         if is_headless:  # the name is that of the pods, so the port is not translated
             services[key] = {"spec": {"ports": [{"port": int(backend.port)}]}}
@@ -285,7 +275,7 @@ class Router:
         if ready := sorted({each for each in ready_addresses(upstream, own) if (":" in each[0]) == is_ipv6}):
             return service if upstream.key == key else services[upstream.key], ready
         fault = Fault.UNKNOWN_HOST if is_headless else Fault.NO_CONNECTION
-        return failed(fault, Message("Service {key} has no ready endpoints", key=upstream.key), FailureType.UNSERVED)
+        return failed(fault, Message(t"Service {upstream.key} has no ready endpoints"), FailureType.UNSERVED)
 
     async def _pods_by_ip(self, namespace: str) -> dict[str, Object]:
         return {ip: pod for pod in await self._view.all(core.POD, namespace) for ip in _ips(pod)}
@@ -309,7 +299,7 @@ class Router:
         try:
             request = HttpRequest.of(f"http://{address}")
         except WhyError:
-            return failed(Fault.UNKNOWN_HOST, Message("{address} is not HOST:PORT", address=repr(address)))
+            return failed(Fault.UNKNOWN_HOST, Message(t"{address!r} is not HOST:PORT"))
         endpoints, pods = [(request.host, request.port)], dict[str, Object]()
         if backend := await self._backend(request, namespace_of(pod)):
             if isinstance(found := await self._endpoints(backend), Response):
@@ -323,11 +313,11 @@ class Router:
             elif with_port(*endpoint) in accepting:
                 return endpoint
             elif address_in(endpoint[0]):
-                failure = failed(Fault.TIMEOUT, Message("nothing listens at {value}", value=with_port(*endpoint)))
+                failure = failed(Fault.TIMEOUT, Message(t"nothing listens at {with_port(*endpoint)}"))
             else:
                 failure = failed(
                     Fault.UNKNOWN_HOST,
-                    Message("the name {endpoint} does not resolve: no Service has it", endpoint=endpoint[0]),
+                    Message(t"the name {endpoint[0]} does not resolve: no Service has it"),
                 )
         assert isinstance(failure, Response)
         return failure

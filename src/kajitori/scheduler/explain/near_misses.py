@@ -102,18 +102,14 @@ def _described(plugin: Filter, pod: PodView, row: int, nodes: NodeTable, reasons
     elif isinstance(plugin, NodePorts):
         taken = sorted({port[-1] for port in find_clashing_ports(pod.host_ports, nodes.host_ports[row])})
         found += [
-            (Message("already uses host port {port}", port=port), Message("choose another hostPort, or use a Service"))
+            (Message(t"already uses host port {port}"), Message("choose another hostPort, or use a Service"))
             for port in taken
         ]
     elif isinstance(plugin, NodeDeclaredFeatures):
         fix = Message("upgrade the node, or do not use the feature")
-        found += [
-            (Message("does not declare the feature {name}", name=name), fix)
-            for name in missing_features(pod, row, nodes)
-        ]
+        found += [(Message(t"does not declare the feature {name}"), fix) for name in missing_features(pod, row, nodes)]
     return found or [
-        (Message("is rejected by {name}: {reason}", name=plugin.name, reason=reason), _fix(plugin.name, reason))
-        for reason in reasons
+        (Message(t"is rejected by {plugin.name}: {reason}"), _fix(plugin.name, reason)) for reason in reasons
     ]
 
 
@@ -134,31 +130,22 @@ def _resources(plugin: ResourceFilter, pod: PodView, row: int, nodes: NodeTable)
         name, missing = "CPU" if resource == "cpu" else resource, _amount(resource, asked - free)
         if resource == "pods":
             yield (
-                Message("is at its limit of {allocatable} pods", allocatable=allocatable),
+                Message(t"is at its limit of {allocatable} pods"),
                 Message("remove a pod from the node, or add a node"),
             )
         elif not allocatable:
             yield (
-                Message("has no {name}", name=name),
-                Message("add a node that offers {name}, or remove the request", name=name),
+                Message(t"has no {name}"),
+                Message(t"add a node that offers {name}, or remove the request"),
             )
         else:
-            fix = Message("free {amount} on the node", amount=missing)
+            fix = Message(t"free {missing} on the node")
             if asked > allocatable:
                 fix = Message("add a larger node")
-            amounts = {"asked": asked, "free": max(free, 0), "allocatable": allocatable}
-            shown = {field: _amount(resource, amount) for field, amount in amounts.items()}
+            requested, left, total = (_amount(resource, each) for each in (asked, max(free, 0), allocatable))
             if free > 0:
-                fix = Message(
-                    "lower the pod's {name} request to {free}, or {fix}", name=name, free=shown["free"], fix=fix
-                )
-            lack = Message(
-                "lacks {missing} {name} ({asked} requested, {free} free of {allocatable})",
-                missing=missing,
-                name=name,
-                **shown,
-            )
-            yield lack, fix
+                fix = Message(t"lower the pod's {name} request to {left}, or {fix}")
+            yield Message(t"lacks {missing} {name} ({requested} requested, {left} free of {total})"), fix
 
 
 def _amount(resource: str, amount: int) -> str:
@@ -174,21 +161,21 @@ def _taints(pod: PodView, row: int, nodes: NodeTable) -> Iterator[Obstacle]:
         if effect != "PreferNoSchedule" and not is_cordon and not pod.tolerates(key, value, effect):
             taint = f"{key}={value}:{effect}" if value else f"{key}:{effect}"
             if key.startswith("node.kubernetes.io/"):
-                fix = Message("repair the node; see `kubectl describe node {names}`", names=nodes.names[row])
+                fix = Message(t"repair the node; see `kubectl describe node {nodes.names[row]}`")
             else:
-                fix = Message("tolerate the taint {taint}", taint=taint)
-            yield Message("has the taint {taint}", taint=taint), fix
+                fix = Message(t"tolerate the taint {taint}")
+            yield Message(t"has the taint {taint}"), fix
 
 
 def _labels(pod: PodView, node: str, labels: dict[str, str]) -> Iterator[Obstacle]:
     def actual(key: str) -> str:
-        return Message(" (it has {label})", label=f"{key}={labels[key]}") if key in labels else ""
+        return Message(t" (it has {key}={labels[key]})") if key in labels else ""
 
     for key, value in (pod.spec.get("nodeSelector") or {}).items():
         if labels.get(key) != value:
             yield (
-                Message("lacks the label {label}", label=f"{key}={value}") + actual(key),
-                Message("change the nodeSelector {key}={value}, or label the node", key=key, value=value),
+                Message(t"lacks the label {key}={value}") + actual(key),
+                Message(t"change the nodeSelector {key}={value}, or label the node"),
             )
     unmet_by_term = [
         [
@@ -201,6 +188,6 @@ def _labels(pod: PodView, node: str, labels: dict[str, str]) -> Iterator[Obstacl
     ]
     for requirement in min(unmet_by_term, key=len, default=[]):
         yield (
-            Message("does not match the node affinity {requirement}", requirement=requirement),
+            Message(t"does not match the node affinity {requirement}"),
             Message("change the node affinity, or label the node"),
         )

@@ -58,5 +58,5 @@ async def _quote_rules(account: str, namespace: str, view: View) -> list[Evidenc
             is_for_account = any(each["kind"] == "ServiceAccount" for each in binding.get("subjects") or ())
             if is_for_account and (role := await role_of(binding, view)):
                 rules = "\n".join(map(pairs, role.get("rules") or ()))
-                found.append(Evidence(Message("rules of {role}", role=Ref.of(role)), rules))
+                found.append(Evidence(Message(t"rules of {Ref.of(role)}"), rules))
     return found[:_ROLES_MAX]

@@ -55,7 +55,7 @@ async def find(scaler: Object, view: View) -> Observations:
             yield Observation(
                 "no_request",
                 about,
-                [Evidence(Message("condition {type}", type="ScalingActive"), active.get("message", ""))],
+                [Evidence(Message("condition ScalingActive"), active.get("message", ""))],
                 commands,
                 Ref.of(target),
             )

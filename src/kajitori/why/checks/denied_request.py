@@ -101,7 +101,7 @@ async def _compare_binding(binding: Object, request: Request, view: View) -> Asy
         yield 2, Observation("no_role", about | {"role": binding["roleRef"]["name"]})
     for rule in (role or {}).get("rules") or ():
         wrong = list(mismatches(rule, request))
-        shown = [Evidence(Message("rule of {name}", name=binding["roleRef"]["name"]), pairs(rule))]
+        shown = [Evidence(Message(t"rule of {binding['roleRef']['name']}"), pairs(rule))]
         if not wrong and not is_own:
             subject = " ".join(filter(None, (alike[0]["kind"], alike[0].get("namespace"), alike[0]["name"])))
             yield (

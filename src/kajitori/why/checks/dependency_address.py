@@ -130,10 +130,7 @@ async def _without_service(address: Address, view: View) -> Observation | None:
         workload = Ref.of((await view.owners(address.container.pod))[-1])
         view.note(
             Message(
-                "{workload}: container {caller} has the address {host}, but there is no such Service",
-                workload=workload,
-                caller=address.caller,
-                host=address.host,
+                t"{workload}: container {address.caller} has the address {address.host}, but there is no such Service"
             )
         )
     return None
@@ -180,7 +177,7 @@ async def _find_meant(address: Address, view: View) -> Observation:
     root = Ref.to(core.SERVICE, name, address.namespace)
     if others:
         return Observation("ambiguous", {"others": listed(map(namespace_of, others))})
-    existing = Evidence(Message("Services in {namespace}", namespace=address.namespace), listed(map(name_of, services)))
+    existing = Evidence(Message(t"Services in {address.namespace}"), listed(map(name_of, services)))
     if orphan := await _find_orphan(address, services, view):
         return Observation(
             "absent/server",
@@ -251,9 +248,7 @@ async def _of_service(address: Address, view: View) -> Observation | None:
         return Observation("port" if address.evidence else "port/unsourced", about, commands=commands)
     # While a Service has pods that are not ready, those have their own findings.
     if address.failure and call_of(address, view.now_s) and selector_of(service) and not await pods_of(service, view):
-        selector = Evidence(
-            Message("selector of {service}, which no pod has", service=name_of(service)), pairs(selector_of(service))
-        )
+        selector = Evidence(Message(t"selector of {name_of(service)}, which no pod has"), pairs(selector_of(service)))
         return Observation("unserved", evidence=[selector], root=Ref.of(service))
     if address.is_failing and not await ready_endpoints(service, view):
         return Observation("unserved", root=Ref.of(service))

@@ -85,9 +85,7 @@ async def _find_blocked(address: Address, view: View) -> Observation | None:
     about = {"container": address.caller, "host": address.host, "port": port[1], "labels": pairs(labels) or "no label"}
     about |= {"client": await name_workload(client, view), "meant": await name_workload(denial.meant, view)}
     about["address"] = f"{address.host}:{address.port}" if address.port else address.host
-    rules = Evidence(
-        Message("spec of {policy}", policy=name_of(denial.policy)), json.dumps(denial.policy["spec"])[:400]
-    )
+    rules = Evidence(Message(t"spec of {name_of(denial.policy)}"), json.dumps(denial.policy["spec"])[:400])
     own_labels = (denial.policy["spec"].get("podSelector") or {}).get("matchLabels") or {}
     about |= {"policy": name_of(denial.policy), "verdict": denial.value}
     case = _CASES[denial.flaw]

@@ -42,5 +42,5 @@ async def find(ingress: Object, view: View) -> Observations:
         below = Counter({each: n for each, n in candidates.items() if each.startswith(f"{path.rstrip('/')}/")})
         if below.total() >= AFFECTED_MIN:
             lines = "\n".join(f"{count}x 404: {each}" for each, count in below.most_common(_PATHS_MAX))
-            label = Message("requests since {time}", time=timestamp(view.now_s - RECENT_S))
+            label = Message(t"requests since {timestamp(view.now_s - RECENT_S)}")
             yield Observation("below", {"path": path}, [Evidence(label, lines)])

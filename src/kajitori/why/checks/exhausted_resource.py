@@ -97,7 +97,7 @@ async def _find_holder(container: Container, error: Evidence, view: View) -> Obs
     kind, _, name = owner.partition("/")
     about = {"container": container.name, "service": service, "count": count, "total": held[service].total()}
     lines = "\n".join(f"{each}: {number}" for each, number in held[service].most_common())
-    evidence = [error, Evidence(Message("open connections to Service {name}", name=service), lines)]
+    evidence = [error, Evidence(Message(t"open connections to Service {service}"), lines)]
     root = Ref(_GROUPS.get(kind, ""), kind, namespace_of(pod), name)
     return Observation("connections", about | {"holder": owner}, evidence, root=root)
 

@@ -179,7 +179,7 @@ async def _quote_pods(service: Ref, topic: str, symptom: Symptom, view: View) ->
         found += [Evidence(log.source, mask.hide(each)) for each in errors[-1:]]
         if settings := await find_settings(container, "", "", topic, view):
             text = mask.hide("\n".join(map(str, settings)))
-            found.append(Evidence(Message("related settings of container {name}", name=container.name), text))
+            found.append(Evidence(Message(t"related settings of container {container.name}"), text))
     return found[:_LINES_MAX]
 
 
@@ -194,7 +194,7 @@ def _describe(case: str, symptom: Symptom, traffic: Traffic, front: Object, serv
     about["status"] = statuses.most_common(1)[0][0]
     if case in ("mixed", "rejected/path") or not service.name:
         about["paths"] = listed(path for path, _ in symptom.paths.most_common(3))
-    label = Message("requests since {time}", time=timestamp(episode.since_s))
+    label = Message(t"requests since {timestamp(episode.since_s)}")
     evidence = [Evidence(label, "\n".join(_quote_outcomes(symptom)))]
 
     if (name := case.partition("/")[0]) in OF_THE_PROXY:

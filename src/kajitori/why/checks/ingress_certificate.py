@@ -25,7 +25,7 @@ async def find(ingress: Object, view: View) -> Observations:
         try:
             problem = name and certificate_problem(await view.get(core.SECRET, name, namespace), hosts, view.now_s)
         except Unreadable as error:  # the role `view` may not read Secrets
-            view.note(Message("the certificate in Secret {name} was not verified: {error}", name=name, error=error))
+            view.note(Message(t"the certificate in Secret {name} was not verified: {error}"))
             for event in [each for each in await view.warnings(ingress) if name in each.get("message", "")][:1]:
                 yield Observation("reported", {"detail": event["message"]})
             continue

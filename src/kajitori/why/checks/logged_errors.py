@@ -67,7 +67,7 @@ def _describe_turn(container: Container, turn: Turn) -> Observation:
     evidence = []
     if turn.ended:
         last = timestamp(turn.ended.times_s[-1])
-        evidence.append(Evidence(Message("line that it repeated until {time}", time=last), turn.ended.line))
+        evidence.append(Evidence(Message(t"line that it repeated until {last}"), turn.ended.line))
     about = {"container": container.name, "gist": next(each.line for each in (turn.begun, turn.ended) if each)}
     # A program without a readiness probe may still be starting.
     period = since(container.started_at, _STARTING_S) if container.status.get("ready") else since(container.started_at)
@@ -99,7 +99,7 @@ async def _judge_log(container: Container, log: Log, view: View) -> Observation 
         if any(one.service and one.is_failing for one in addresses):
             # That Service is examined, and the error may be from before its repair.
             line = (await mask_for(container.pod, view)).hide(failure.line)
-            view.note(Message("the log of container {name} ends with: {line}", name=container.name, line=line))
+            view.note(Message(t"the log of container {container.name} ends with: {line}"))
             return None
     context = await context_of(container, failure, view)
     is_single = sum(each.count for each in log.groups) <= 1

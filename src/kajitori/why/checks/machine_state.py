@@ -61,6 +61,4 @@ async def _read(view: View) -> Survey:
     try:
         return await read_survey(view.client, view.clock, nodes)
     except (StatusError, Disconnected) as error:
-        raise view.record_failure(
-            Message("the state of the machines could not be read: {error}", error=error)
-        ) from None
+        raise view.record_failure(Message(t"the state of the machines could not be read: {error}")) from None

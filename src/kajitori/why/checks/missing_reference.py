@@ -60,7 +60,7 @@ async def _list_unused(resource: Resource, namespace: str, view: View) -> list[E
     used = {each.name for pod in await view.some(core.POD, namespace) for each in references_of(pod["spec"])}
     plain = (each for each in await view.some(resource, namespace) if each.get("type", "Opaque") == "Opaque")
     names = sorted(set(map(name_of, plain)) - used - {"kube-root-ca.crt"})
-    return [Evidence(Message("{kind}s that no pod uses", kind=resource.kind), listed(names))] if names else []
+    return [Evidence(Message(t"{resource.kind}s that no pod uses"), listed(names))] if names else []
 
 
 def _rename(wanted: Reference, name: str, spec: Object) -> None:

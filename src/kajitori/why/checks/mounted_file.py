@@ -84,7 +84,7 @@ async def _of_path(container: Container, path: str, view: View) -> Observation |
         for mount in (
             each for each in mounts_of(init) if own and each.entry and each.name == own.name and not own.source
         ):
-            command = Evidence(Message("command of {name}", name=init.name), " ".join(init.words))
+            command = Evidence(Message(t"command of {init.name}"), " ".join(init.words))
             return Observation(
                 "unfilled", about | {"other": init.name, "volume": mount.name, "mount": mount.path}, [command]
             )

@@ -27,5 +27,5 @@ async def find(pod: Object, view: View) -> Observations:
             lines = (line for text in (settings.get("data") or {}).values() for line in text.splitlines())
             own = f"{each.name}.{namespace_of(each.service)}."
             if rules := [line.strip() for line in lines if own in line.replace("\\", "")]:
-                evidence = [*each.evidence, Evidence(Message("ConfigMap {name}", name=name), "\n".join(rules))]
+                evidence = [*each.evidence, Evidence(Message(t"ConfigMap {name}"), "\n".join(rules))]
                 yield Observation("overridden", about | {"source": Ref.of(settings)}, evidence, root=Ref.of(settings))

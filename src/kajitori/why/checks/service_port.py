@@ -104,7 +104,7 @@ async def _describe_program(pod: Object, number: int | None, view: View) -> list
     for each in containers(pod):
         if any(port["containerPort"] == number for port in each.spec.get("ports") or ()):
             siblings = await compare_with_siblings(pod, each.name, view)
-            return [Evidence(Message("command of {name}", name=each.name), " ".join(each.words)), *siblings]
+            return [Evidence(Message(t"command of {each.name}"), " ".join(each.words)), *siblings]
     return []
 
 

@@ -158,9 +158,7 @@ async def _of_cluster(component: str, view: View) -> Observation | None:
         except Forbidden, NotFound:
             return None
         except (StatusError, Disconnected) as error:
-            raise view.record_failure(
-                Message("the state of the {component} could not be read: {error}", component=component, error=error)
-            ) from None
+            raise view.record_failure(Message(t"the state of the {component} could not be read: {error}")) from None
 
     return await view.once(("stopped", component), read_if_allowed)
 

@@ -98,7 +98,7 @@ async def _holds(obj: Object, view: View) -> Observations:
 def _reports_since_deletion(obj: Object) -> list[Evidence]:
     """The conditions that changed after the deletion began, in which a controller may say why its cleanup fails."""
     return [
-        Evidence(Message("condition {type}", type=each.get("type")), str(each["message"]))
+        Evidence(Message(t"condition {each.get('type')}"), str(each["message"]))
         for each in listed_conditions(obj)
         if each.get("message") and str(each.get("lastTransitionTime") or "") >= obj["metadata"]["deletionTimestamp"]
     ]

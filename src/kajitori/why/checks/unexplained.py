@@ -41,9 +41,7 @@ async def find(obj: Object, view: View) -> Observations:
         return
     elif has_lasted(last_written(obj), view.now_s, _SETTLING_S):
         every = containers(obj) if is_a(obj, core.POD) else ()
-        messages = [
-            Evidence(Message("container {name}", name=each.name), " ".join(each.waiting.values())) for each in every
-        ]
+        messages = [Evidence(Message(t"container {each.name}"), " ".join(each.waiting.values())) for each in every]
         yield Observation("unsettled", {"summary": summary_of(obj).text}, [*messages, *map(quoted, recent[:1])])
     elif is_a(obj, core.POD) and phase(obj) == "Pending":
         for latest in (await view.events(obj))[:1]:

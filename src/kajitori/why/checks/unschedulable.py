@@ -40,10 +40,7 @@ async def find(pod: Object, view: View) -> Observations:
         return
     if group := pod_group_of(pod):
         view.note(
-            Message(
-                "the pod belongs to the PodGroup {name}; a gang starts only if minCount of its pods fit",
-                name=group.name,
-            )
+            Message(t"the pod belongs to the PodGroup {group.name}; a gang starts only if minCount of its pods fit")
         )
     response, decision = await ask_scheduler(pod, view), await decision_of(pod, view)
     # The scheduler also nominates a node for a pod that only waits for its volumes.

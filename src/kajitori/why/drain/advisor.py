@@ -47,7 +47,7 @@ class DrainAdvisor:
             pinned = {uid_of(each.old) for each in replacements if node_name(each.new)}
             found.remarks += await check_host_paths(pods, found.stranded() | pinned, view)
         except Unreadable as error:
-            view.note(Message("the plan is incomplete: {error}", error=error))
+            view.note(Message(t"the plan is incomplete: {error}"))
         if view.failures:
             raise ServiceUnavailable(view.failures[0])
         found.remarks += check_temporary_volumes(pods)

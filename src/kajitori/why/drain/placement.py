@@ -52,7 +52,7 @@ async def _try_drain(replacements: Sequence[Replacement], drain: Object, view: V
             await view.clock.sleep(_RETRY_S)
             response = await query_scheduler(view.client, namespace, question)
     except StatusError as error:
-        view.note(Message("placement was checked only for volumes: {error}", error=without_scheduler(error)))
+        view.note(Message(t"placement was checked only for volumes: {without_scheduler(error)}"))
         return []
     if not all(each["complete"] for each in response["workloads"]):
         view.note(Message("placement was checked only in part: the trial reached its limit of time"))

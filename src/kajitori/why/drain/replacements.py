@@ -80,7 +80,7 @@ async def _admit(replacement: Replacement, view: View) -> None:
             new["spec"] |= {name: value for name, value in old["spec"].items() if name not in _SET_LATER}
         elif is_unauthorized(error) or not (replacement.is_from_template or isinstance(error, Forbidden)):
             # A webhook may well reject the copy of a pod that it has already changed.
-            view.note(Message("admission was not checked: {message}", message=message))
+            view.note(Message(t"admission was not checked: {message}"))
         else:
             replacement.obstacle = f"admission rejects it: {message.partition(' is forbidden: ')[2] or message}"
 

@@ -321,9 +321,7 @@ async def _find_setting(address: Address, view: View) -> Address | None:
                 found = replace(address, container=container)
                 # In a file or a command, only a scheme or a port shows that a word is an address.
                 if setting.variable or re.search(rf"://{host}\b|\b{host}:\d", setting.text):
-                    quotation = Evidence(
-                        Message("host in {where}", where=setting.where), address.host, setting.variable
-                    )
+                    quotation = Evidence(Message(t"host in {setting.where}"), address.host, setting.variable)
                     return replace(found, evidence=(quotation,), config_map=setting.config_map)
     return found
 
@@ -429,12 +427,12 @@ async def _read_settings(container: Container, view: View) -> list[_Setting]:
     found = [_Setting(Message("the command"), _join_command(container))]
     for name, each in (await variables_of(container, view, with_secrets=container.is_troubled(view.now_s))).items():
         config_map = None if each.is_secret else each.source
-        found.append(_Setting(Message("the variable {name}", name=name), each.value[:_TEXT_MAX], config_map, name))
+        found.append(_Setting(Message(t"the variable {name}"), each.value[:_TEXT_MAX], config_map, name))
     for mount in (each for each in mounts_of(container) if each.entry and "configMap" in each.volume):
         for name, text in (await mount.files(container.pod, view) or {}).items():
             config_map = await view.get(core.CONFIG_MAP, mount.source["name"], namespace_of(container.pod))
             without_comments = re.sub(r"(?m)^[ \t]*#.*", "", text[:_FILE_MAX])
-            found.append(_Setting(Message("the file {name}", name=name), without_comments, config_map))
+            found.append(_Setting(Message(t"the file {name}"), without_comments, config_map))
     return found
 
 
@@ -445,7 +443,7 @@ async def _mentioned(container: Container, view: View) -> list[tuple[str, int, E
         pairs = [(each["host"], int(each["port"])) for each in _LOGGED.finditer(setting.text) if each["host"]]
         pairs += [(each["host"], int(each["port"] or 0)) for each in _OPTION.finditer(setting.text)]
         for host, port in (each for each in (*pairs, *_in_urls(setting.text)) if not each[0][0].isdigit()):
-            label = Message("address in {where}", where=setting.where)
+            label = Message(t"address in {setting.where}")
             quotation = Evidence(label, f"{host}:{port}" if port else host, setting.variable)
             found.append((host, port, quotation, setting.config_map))
     return found[:_ADDRESSES_MAX] + (await _find_awaited(container, view) if container.is_init else [])
@@ -479,9 +477,7 @@ async def _written(container: Container, view: View) -> dict[str, tuple[int, lis
             beside = variables.get(re.sub(r"HOST(NAME)?$", "PORT", name), ("",))[0]
             port = port or (int(beside) if re.fullmatch(r"[0-9]{1,5}", beside) else 0)
             # The whole value may have a password.
-            shown = [
-                Evidence(Message("address in the variable {name}", name=name), f"{host}:{port}" if port else host, name)
-            ]
+            shown = [Evidence(Message(t"address in the variable {name}"), f"{host}:{port}" if port else host, name)]
             written.setdefault(host, (port, shown, config_map))
     line = _join_command(container)[:_TEXT_MAX]
     calls = [(each["host"], int(each["port"] or each["after"] or 0)) for each in _CALL.finditer(line)]

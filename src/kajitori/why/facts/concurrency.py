@@ -24,7 +24,7 @@ async def has_one_worker(container: Container, view: View) -> bool:
 
 async def find_single_lane(container: Container, view: View) -> Evidence | None:
     """Quote the settings that allow it only one worker, or only one connection to its server."""
-    label = Message("related settings of container {name}", name=container.name)
+    label = Message(t"related settings of container {container.name}")
     for topic in (_WORKERS, _CONNECTIONS):
         settings = await find_settings(container, "", "", topic, view)
         counts = {count for each in settings for count in re.findall(topic, each.text, re.IGNORECASE)}

@@ -168,7 +168,7 @@ def containers(pod: Object, *, with_completed: bool = False) -> Iterator[Contain
 
 def quote_commands(template: Object) -> list[Evidence]:
     every = (Container(template, each, {}, is_init=False) for each in template["spec"]["containers"])
-    return [Evidence(Message("command of {name}", name=each.name), " ".join(each.words)) for each in every]
+    return [Evidence(Message(t"command of {each.name}"), " ".join(each.words)) for each in every]
 
 
 def probe_targets(container: Object) -> list[Object]:

@@ -104,7 +104,7 @@ async def context_of(container: Container, failure: LoggedError, view: View) -> 
     lines += [f"memory limit: {limit}"] if limit and failure.known in ("heap", "child_killed") else []
     if failure.variable:
         lines.append(f"its variables: {listed(await variables_of(container, view, with_secrets=True))}")
-    evidence = [Evidence(Message("related settings of container {name}", name=container.name), "\n".join(lines))]
+    evidence = [Evidence(Message(t"related settings of container {container.name}"), "\n".join(lines))]
     if is_open and len(command := " ".join(container.words)) <= _COMMAND_MAX:
         evidence.append(Evidence(Message("command"), command))
     with suppress(Unreadable):
@@ -142,6 +142,6 @@ async def _describe_server(server: Container, known: str, view: View) -> list[Ev
     if known == "schema" and product_of(server) and not has_lasting_data(server):
         lines.append(f"it has no claim, so its data is only from after its start at {server.started_at}")
     return [
-        Evidence(Message("related settings of its server {pod}", pod=name_of(server.pod)), mask.hide("\n".join(lines))),
+        Evidence(Message(t"related settings of its server {name_of(server.pod)}"), mask.hide("\n".join(lines))),
         Evidence(log.source, mask.hide("\n".join(errors).strip())),
     ]

@@ -33,12 +33,12 @@ async def creation_error(workload: Object, view: View) -> Evidence | None:
     is_deployment = is_a(workload, apps.DEPLOYMENT)
     progress = condition_of(workload, "Progressing") or {}
     if progress.get("reason") == "ReplicaSetCreateError":  # the counts are still those of the old template
-        return Evidence(Message("condition {type}", type="Progressing"), progress.get("message", ""))
+        return Evidence(Message("condition Progressing"), progress.get("message", ""))
     if (summary_of(workload).is_settled and not is_a(workload, batch.CRON_JOB)) or condition_is(workload, "Failed"):
         return None
     if condition_is(workload, "ReplicaFailure") and not is_deployment:  # a Deployment repeats that of its ReplicaSet
         return Evidence(
-            Message("condition {type}", type="ReplicaFailure"),
+            Message("condition ReplicaFailure"),
             (condition_of(workload, "ReplicaFailure") or {}).get("message", ""),
         )
     owned = await owned_by(workload, view)
@@ -50,7 +50,7 @@ async def creation_error(workload: Object, view: View) -> Evidence | None:
         message = event.get("message") or ""
         exists = any(f"Pod {name_of(each)} in StatefulSet" in message for each in owned)
         if last_seen(event) > newest or not (exists or _has_all(workload, owned)):
-            return Evidence(Message("event {reason}", reason=event["reason"]), message)
+            return Evidence(Message(t"event {event['reason']}"), message)
     return None
 
 

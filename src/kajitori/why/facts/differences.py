@@ -61,14 +61,10 @@ async def compare_with_siblings(pod: Object, container: str, view: View) -> list
         if previous := await _find_previous_revision(pod, view):
             mine = _list_settings(template_of((await view.owners(pod))[1])["spec"], container)
             theirs = _list_settings(template_of(previous)["spec"], container)
-            found += await _quote(
-                Message("the previous revision, {previous}", previous=name_of(previous)), mine, theirs, previous, view
-            )
+            found += await _quote(Message(t"the previous revision, {name_of(previous)}"), mine, theirs, previous, view)
         elif replica := await _find_ready_replica(pod, view):
             theirs = _list_settings(replica["spec"], container)
-            found += await _quote(
-                Message("the ready pod {replica}", replica=name_of(replica)), own, theirs, replica, view
-            )
+            found += await _quote(Message(t"the ready pod {name_of(replica)}"), own, theirs, replica, view)
         found += await _find_same_command(pod, own, view)
     return found
 
@@ -102,9 +98,7 @@ async def _find_same_command(pod: Object, own: Mapping[str, str], view: View) ->
             if (each.get("image"), _join_command(each)) == (own.get("image"), own["command"]):
                 workload = (await view.owners(other))[-1]
                 if uid_of(workload) != uid_of(top):
-                    source = Message(
-                        "the same image and command as {kind} {name}", kind=workload["kind"], name=name_of(workload)
-                    )
+                    source = Message(t"the same image and command as {workload['kind']} {name_of(workload)}")
                     return [Evidence(source, own["command"])]
     return []
 
@@ -116,11 +110,7 @@ def _by_owner(pod: Object) -> list[str]:
 def list_unusual_settings(pod: Object, container: str) -> list[Evidence]:
     lines = list(_find_unusual(pod["spec"], container))
     return (
-        [
-            Evidence(
-                Message("unusual settings of container {container}", container=container), "\n".join(lines[:_LINES_MAX])
-            )
-        ]
+        [Evidence(Message(t"unusual settings of container {container}"), "\n".join(lines[:_LINES_MAX]))]
         if lines
         else []
     )
@@ -183,7 +173,7 @@ async def _quote(
         return " ".join(mask.hide(settings.get(name, "not set")).split())
 
     if own and not other:
-        return [Evidence(Message("differences from {what}", what=what), "the container is new")]
+        return [Evidence(Message(t"differences from {what}"), "the container is new")]
     names = [name for name in {**own, **other} if own.get(name) != other.get(name)][:_LINES_MAX]
     lines = (f"{name}: {show(own, name)} (there: {show(other, name)})" for name in names)
-    return [Evidence(Message("differences from {what}", what=what), "\n".join(lines))] if names else []
+    return [Evidence(Message(t"differences from {what}"), "\n".join(lines))] if names else []

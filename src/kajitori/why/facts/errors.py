@@ -107,11 +107,7 @@ async def _find_failure(container: Container, log: Log, view: View) -> LoggedErr
     if container.status.get("ready") and await _is_login_of_a_user(container, found.line, view):
         line = (await mask_for(container.pod, view)).hide(found.line)
         view.note(
-            Message(
-                "{pod} logs failed logins, which are taken for those of its users: {line}",
-                pod=name_of(container.pod),
-                line=line,
-            )
+            Message(t"{name_of(container.pod)} logs failed logins, which are taken for those of its users: {line}")
         )
         return None
     return found

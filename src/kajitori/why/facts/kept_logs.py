@@ -38,9 +38,7 @@ class KeptRun:
 
     @property
     def log(self) -> Log:
-        source = Message(
-            "kept log of {pod}, container {container}", pod=self.facts["pod"], container=self.facts["container"]
-        )
+        source = Message(t"kept log of {self.facts['pod']}, container {self.facts['container']}")
         lines = self.lines if self.may_be_quoted else []
         return Log(source, [each.text for each in lines], times={each.text.strip(): each.time_s for each in lines})
 
@@ -84,9 +82,9 @@ async def _read(query: LogQuery, view: View) -> list[KeptRun]:
         raise Unreadable(Message("logs were not read: this needs the permission to get pods/log")) from None
     except (StatusError, Disconnected, TimeoutError) as error:
         reason = str(error) or "timed out"
-        raise Unreadable(Message("the logs of deleted pods were not read: {reason}", reason=reason)) from None
+        raise Unreadable(Message(t"the logs of deleted pods were not read: {reason}")) from None
     for node in kept.unread:
-        view.note(Message("the logs of deleted pods on {node} were not read: it did not respond", node=node))
+        view.note(Message(t"the logs of deleted pods on {node} were not read: it did not respond"))
     return [KeptRun(run, _clean_lines(run)) for run in kept.runs]
 
 

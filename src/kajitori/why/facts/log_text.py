@@ -149,7 +149,7 @@ class Log:
 
     def summary(self) -> Evidence:
         count = len(self.earlier) + len(self.lines)
-        label = Message("errors and warnings in {count} lines of the {source}", count=f"{count:,}", source=self.source)
+        label = Message(t"errors and warnings in {count:,} lines of the {self.source}")
         if isinstance(self.source, LogLabel):
             label = LogLabel.of(self.source.pod, label)
         return Evidence(label, "\n".join(summarize(self.groups)))

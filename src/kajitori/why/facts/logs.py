@@ -82,7 +82,7 @@ async def log_of(container: Container, view: View, *, with_finished: bool = Fals
                 window, is_whole = await _read_end(container, source, recent, _Extent(share, _WINDOW_BYTES), view)
                 end = max(window, end, key=lambda each: len(each.lines))
         lines = end.lines
-        note = Message("only the last {count} lines of the {source} were read", count=len(lines), source=source)
+        note = Message(t"only the last {len(lines)} lines of the {source} were read")
         if view.subject_count > 1:
             note = Message("of longer logs, only the end was read: name an object to have more read")
         judged = max(extent.lines, _END.lines)
@@ -96,8 +96,8 @@ async def log_of(container: Container, view: View, *, with_finished: bool = Fals
 
 
 def _label_of(container: Container, *, is_previous: bool) -> LogLabel:
-    label = Message("log of {pod}, container {container}", pod=name_of(container.pod), container=container.name)
-    return LogLabel.of(name_of(container.pod), Message("previous {log}", log=label) if is_previous else label)
+    label = Message(t"log of {name_of(container.pod)}, container {container.name}")
+    return LogLabel.of(name_of(container.pod), Message(t"previous {label}") if is_previous else label)
 
 
 def _is_mostly_traces(log: Log) -> bool:
@@ -154,11 +154,9 @@ async def _request(container: Container, source: str, query: Object, view: View)
     if code != 200:
         if not container.is_troubled(view.now_s):  # the pod may have gone since
             return WireResponse(code, {}, b"")
-        raise Unreadable(
-            Message("the {source} was not read: {message}", source=source, message=error_of(response).message)
-        )
+        raise Unreadable(Message(t"the {source} was not read: {error_of(response).message}"))
     if body.startswith(b"unable to retrieve container logs for "):  # the kubelet's own words
-        raise Unreadable(Message("the {source} was not read: the node no longer has it", source=source))
+        raise Unreadable(Message(t"the {source} was not read: the node no longer has it"))
     return response
 
 
@@ -186,7 +184,7 @@ def _shorten(line: str) -> str:
 
 async def report_failure(what: str, pod: Object, reason: str, view: View) -> Unreadable:
     """A node that is down is a finding, and no failure of the examination."""
-    message = Message("{what} on {node} were not read: {reason}", what=what, node=node_name(pod), reason=reason)
+    message = Message(t"{what} on {node_name(pod)} were not read: {reason}")
     with suppress(Unreadable):
         if not condition_is(await view.get(core.NODE, node_name(pod)) or {}, "Ready"):
             return Unreadable(message)

@@ -110,7 +110,7 @@ async def failures_of(pod: Object, view: View) -> list[RecordedFailure] | None:
     if not record.get("recorded"):
         return None
     for reason in record["incomplete"]:
-        view.note(Message("the network log of {pod} is incomplete: {reason}", pod=name_of(pod), reason=reason))
+        view.note(Message(t"the network log of {name_of(pod)} is incomplete: {reason}"))
     return [await _identify(pod, each, record["readAt"], view) for each in record["items"] if each["type"] in _COUNTED]
 
 
@@ -144,7 +144,7 @@ async def _read(pod: Object, view: View) -> Object:
         # Other clusters lack the route, and a missing permission is reported for the pod's log.
         if code in (400, 403, 404):
             return {}
-    raise Unreadable(Message("the network logs on {node} could not be read", node=node_name(pod)))
+    raise Unreadable(Message(t"the network logs on {node_name(pod)} could not be read"))
 
 
 async def _may_record(pod: Object, view: View) -> bool:

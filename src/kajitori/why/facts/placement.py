@@ -68,15 +68,15 @@ def _fixed_obstacles(pod: Object, node: Object) -> Iterator[Step]:
     spec, labels = pod["spec"], labels_of(node)
     for taint in untolerated(spec, taints_of(node), ("NoSchedule", "NoExecute")):
         if not taint["key"].startswith("node.kubernetes.io/"):
-            yield Message("tolerate the taint {key}", key=taint["key"]), None
+            yield Message(t"tolerate the taint {taint['key']}"), None
         elif taint["key"] != TAINT_UNSCHEDULABLE:
-            yield Message("repair the node ({key})", key=taint["key"]), None
+            yield Message(t"repair the node ({taint['key']})"), None
     for key, value in (spec.get("nodeSelector") or {}).items():
         if labels.get(key) != value:
             meant = key if key in labels else closest(key, labels)
             is_typo = meant and (labels[meant] == value or closest(value, [labels[meant]]))
             yield (
-                Message("change the nodeSelector {key}={value}, or label the node", key=key, value=value),
+                Message(t"change the nodeSelector {key}={value}, or label the node"),
                 partial(_select, key, meant, labels[meant]) if is_typo else None,
             )
     if not matches_affinity({"affinity": spec.get("affinity")}, node):
@@ -88,7 +88,7 @@ def _rules(error: str) -> Iterator[Step]:
         yield Message("remove the pod whose anti-affinity rule excludes this one, or add a node"), None
     for words, kind in (("pod anti-affinity rules", "podAntiAffinity"), ("pod affinity rules", "podAffinity")):
         if words in error:
-            yield Message("make the {kind} preferred instead of required, or add a node", kind=kind), None
+            yield Message(t"make the {kind} preferred instead of required, or add a node"), None
     if "missing required label" in error:
         yield Message("add the topologyKey's label to the nodes, or use whenUnsatisfiable: ScheduleAnyway"), None
     elif "topology spread" in error:
@@ -107,7 +107,7 @@ async def _resources(pod: Object, node: Object, view: View) -> list[Step]:
     steps: list[Step] = [(Message("add a node"), None)] if len(others) >= allocatable.get("pods", 0) else []
     for name, asked in pod_requests(pod).items():
         if asked > allocatable.get(name, 0) - used[name]:
-            steps.append((Message("request less {name}, or add a node", name=name), None))
+            steps.append((Message(t"request less {name}, or add a node"), None))
     return steps
 
 

@@ -129,5 +129,5 @@ async def review(request: Request, view: View, *, is_own: bool = False) -> Objec
         return status_of(await view.client.create(kind, body))
     except StatusError as error:
         if error.status_code >= 500 or error.status_code == 429:
-            raise view.record_failure(Message("an access review failed: {message}", message=error.message)) from None
-        raise Unreadable(Message("the permission was not verified: {message}", message=error.message)) from None
+            raise view.record_failure(Message(t"an access review failed: {error.message}")) from None
+        raise Unreadable(Message(t"the permission was not verified: {error.message}")) from None

@@ -28,9 +28,7 @@ def rejection_of(pod: Object) -> str:
 
 
 def rejection_evidence(pod: Object) -> Evidence:
-    return Evidence(
-        Message("condition {type}", type="PodScheduled"), without_noise(rejection_of(pod)).partition(" preemption:")[0]
-    )
+    return Evidence(Message("condition PodScheduled"), without_noise(rejection_of(pod)).partition(" preemption:")[0])
 
 
 def without_noise(message: str) -> str:
@@ -92,4 +90,4 @@ def smallest_change(decision: Object) -> str:
 
 def word_fixes(node: str, fixes: Sequence[str]) -> str:
     """Return one sentence with all the changes that let a pod fit on a node; empty without any."""
-    return Message("to fit on {node}, {fixes}", node=node, fixes=join(Message("; and "), fixes)) if fixes else ""
+    return Message(t"to fit on {node}, {join(Message('; and '), fixes)}") if fixes else ""

@@ -56,7 +56,7 @@ def _summarize(listeners: Sequence[Listener], pod: str) -> Sockets:
     local = frozenset(port for port, _ in tcp) - reachable
     udp = frozenset(each["port"] for each in listeners if each["protocol"] == "UDP")
     text = ", ".join(with_port(host, port) for port, host in tcp) or "none"
-    return Sockets(reachable, local, Evidence(Message("listening TCP sockets of {pod}", pod=pod), text), udp)
+    return Sockets(reachable, local, Evidence(Message(t"listening TCP sockets of {pod}"), text), udp)
 
 
 def find_announcements(log: Log) -> list[re.Match[str]]:

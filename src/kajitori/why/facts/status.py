@@ -69,7 +69,7 @@ def describe_age(seconds: float) -> str:
 
 
 def quoted(event: Object) -> Evidence:
-    return Evidence(Message("event {reason}", reason=event.get("reason", "")), (event.get("message") or "").strip())
+    return Evidence(Message(t"event {event.get('reason', '')}"), (event.get("message") or "").strip())
 
 
 def is_healthy(pod: Object) -> bool:
@@ -113,24 +113,24 @@ def summary_of(obj: Object) -> Summary:
 def _of_pod(pod: Object) -> str:
     node = node_name(pod)
     if phase(pod) == "Succeeded":
-        return Message("completed on {node}", node=node) if node else Message("completed")
+        return Message(t"completed on {node}") if node else Message("completed")
     if phase(pod) == "Failed":
-        return Message("failed on {node}", node=node) if node else Message("failed")
+        return Message(t"failed on {node}") if node else Message("failed")
     if phase(pod) == "Running":
-        running = Message("is running on {node}", node=node) if node else Message("is running")
+        running = Message(t"is running on {node}") if node else Message("is running")
         return running if is_healthy(pod) else running + Message(", but is not ready")
-    return Message("is scheduled on {node}, but has not started", node=node) if node else Message("is pending")
+    return Message(t"is scheduled on {node}, but has not started") if node else Message("is pending")
 
 
 def _of_service(service: Object) -> Summary:
     spec, external = service["spec"], ", ".join(load_balancer_addresses(service))
     if spec.get("type") == "ExternalName":
-        return Summary(True, Message("is an alias of {name}", name=spec.get("externalName")))
+        return Summary(True, Message(t"is an alias of {spec.get('externalName')}"))
     if spec.get("type") == "LoadBalancer" and not external:
         return Summary(True, Message("has no external address"), is_negative=True)
     if spec.get("clusterIP") == "None":
         return Summary(True, Message("is headless"))
-    return Summary(True, Message("has the address {address}", address=external or spec.get("clusterIP")))
+    return Summary(True, Message(t"has the address {external or spec.get('clusterIP')}"))
 
 
 def _of_node(node: Object) -> Summary:
@@ -145,12 +145,12 @@ def _of_job(job: Object) -> Summary:
     spec, status = job["spec"], status_of(job)
     if condition_is(job, "Complete"):
         return Summary(True, Message("completed"))
-    counts = {name: status.get(name) or 0 for name in ("active", "ready", "succeeded", "failed")}
-    pods = Message(" (pods: {active} active, {ready} ready, {succeeded} succeeded, {failed} failed)", **counts)
-    is_running = 0 < counts["active"] == counts["ready"] and not counts["failed"]
-    parallel = min(spec.get("parallelism", 1), spec.get("completions", 2**31) - counts["succeeded"])
+    active, ready, succeeded, failed = (status.get(name) or 0 for name in ("active", "ready", "succeeded", "failed"))
+    pods = Message(t" (pods: {active} active, {ready} ready, {succeeded} succeeded, {failed} failed)")
+    is_running = 0 < active == ready and not failed
+    parallel = min(spec.get("parallelism", 1), spec.get("completions", 2**31) - succeeded)
     outcome = Message("failed") if condition_is(job, "Failed") else Message("has not completed")
-    return Summary(is_running and counts["active"] >= parallel, outcome + pods, is_negative=True)
+    return Summary(is_running and active >= parallel, outcome + pods, is_negative=True)
 
 
 def state_of(resource: Resource, obj: Object) -> Summary:
@@ -158,7 +158,7 @@ def state_of(resource: Resource, obj: Object) -> Summary:
     spec, status = obj["spec"], status_of(obj)
     if resource is batch.CRON_JOB:
         time = status.get("lastScheduleTime")
-        text = Message("was last scheduled: {time}", time=time) if time else Message("was last scheduled: never")
+        text = Message(t"was last scheduled: {time}") if time else Message("was last scheduled: never")
         return Summary(not spec.get("suspend"), text)
     if resource is batch.JOB:
         return _of_job(obj)
@@ -175,8 +175,7 @@ def state_of(resource: Resource, obj: Object) -> Summary:
             if not is_manual and (status.get("updatedReplicas") or 0) < wanted - partition_of(obj):
                 updated = status.get("updatedReplicas") or 0
     if updated < wanted:
-        counts = {"ready": ready, "wanted": wanted, "updated": updated}
-        return Summary(False, Message("has {ready} of {wanted} pods ready, {updated} up to date", **counts))
+        return Summary(False, Message(t"has {ready} of {wanted} pods ready, {updated} up to date"))
     is_surging = resource is apps.DEPLOYMENT and (status.get("replicas") or 0) > wanted
-    text = Message("has {ready} of {wanted} pods ready", ready=ready, wanted=wanted)
+    text = Message(t"has {ready} of {wanted} pods ready")
     return Summary(ready >= wanted and not is_surging, text)

@@ -30,8 +30,8 @@ async def read_usage(kind: str, namespace: str, view: View, back_s: int = NOW_S,
         except Forbidden:
             return None, Message("requests and usage were not checked: this needs the permission to list pod metrics")
         except (StatusError, Disconnected) as error:
-            return None, str(view.record_failure(Message("the usage record could not be read: {error}", error=error)))
-        note = Message("the usage record of these nodes could not be read: {nodes}", nodes=", ".join(record.unread))
+            return None, str(view.record_failure(Message(t"the usage record could not be read: {error}")))
+        note = Message(t"the usage record of these nodes could not be read: {', '.join(record.unread)}")
         return record, note if record.unread else ""
 
     if view.is_offline or not view.has_usage:

@@ -88,14 +88,9 @@ def _describe_owner(proposal: Proposal) -> str:
     for each in proposal.commands:
         if each.before and each.after and (manager := manager_of(each.before)):
             fields = listed(field.path for field in changed_fields(each.before, each.after))
-            return Message(
-                "{manager} manages {before}: change {fields} there",
-                manager=manager,
-                before=Ref.of(each.before),
-                fields=fields,
-            )
+            return Message(t"{manager} manages {Ref.of(each.before)}: change {fields} there")
     created = [each.after for each in proposal.commands if each.verb == "create"]
     for obj in (*created, proposal.subject) if created or not proposal.commands else ():
         if obj and (manager := manager_of(obj)):
-            return Message("{manager} manages {name}: make any change to it there", manager=manager, name=Ref.of(obj))
+            return Message(t"{manager} manages {Ref.of(obj)}: make any change to it there")
     return ""

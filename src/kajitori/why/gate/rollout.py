@@ -85,7 +85,7 @@ async def _admit(workload: Object, patch: list[Object], view: View) -> Object | 
     except (StatusError, Disconnected, TimeoutError) as error:
         if isinstance(error, StatusError) and error.status_code in (400, 403, 422) and not is_unauthorized(error):
             return None
-        raise Unreadable(Message("a dry run failed: {error}", error=error)) from None
+        raise Unreadable(Message(t"a dry run failed: {error}")) from None
 
 
 async def _fits_nodes(new: Object, replaced: list[Object], view: View) -> bool:

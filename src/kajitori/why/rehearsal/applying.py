@@ -148,7 +148,7 @@ class Applier:
         self._note_limit(obj)
 
     def _note_limit(self, obj: Object) -> None:
-        reason = Message("only {replicas_max} of their pods were started", replicas_max=self.replicas_max)
+        reason = Message(t"only {self.replicas_max} of their pods were started")
         if Ref.of(obj) not in self.left_out.get(reason, ()):
             self.leave_out(reason, Ref.of(obj))
 

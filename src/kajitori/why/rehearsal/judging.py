@@ -59,8 +59,7 @@ class StageView(View):
         )
 
     def note_unverified(self, owner: Ref, check: str, message: str) -> None:
-        about = {"check": check, "message": message}
-        reason = Message("a controller or the real cluster may resolve what [{check}] found ({message})", **about)
+        reason = Message(t"a controller or the real cluster may resolve what [{check}] found ({message})")
         self._applier.leave_out(reason, owner)
 
     def _selects_rejected(self, seen: Observation, service: Ref) -> bool:
@@ -108,12 +107,7 @@ def describe_warnings(applier: Applier) -> Iterator[str]:
     for ref, manifest in applier.applied.items():
         for warning in applier.warnings.get(ref, ()):
             text = Mask().with_values_of(manifest.obj).hide(warning)
-            yield Message(
-                "the API server warns about {object} at {place}: {warning}",
-                object=ref,
-                place=manifest.locate(),
-                warning=text.rstrip("."),
-            )
+            yield Message(t"the API server warns about {ref} at {manifest.locate()}: {text.rstrip('.')}")
 
 
 async def explain_rejection(rejection: Rejection, view: View) -> Explanation:

@@ -62,10 +62,7 @@ async def rehearse(
     rejections = [await explain_rejection(each, view) for each in applier.rejected]
     found = [*rejections, *map(view.locate, await examine(declared_objects(objects), view, simulation=view))]
     view.notes = [*describe_warnings(applier), _RUNNING]
-    view.notes += [
-        Message("not checked, because {why}: {refs}", why=why, refs=listed(refs))
-        for why, refs in applier.left_out.items()
-    ]
+    view.notes += [Message(t"not checked, because {why}: {listed(refs)}") for why, refs in applier.left_out.items()]
     selecting, ignoring = Matcher(select, await view.kinds()), Matcher(ignore, await view.kinds())
     scan = group_findings(found, view, "", selecting, ignoring)
     reported = {each.cause.root for each in scan.findings if any(each.cause in one.causes for one in rejections)}

@@ -70,7 +70,7 @@ def _matching(files: FileSystem, source: str) -> list[str]:
             else ["/"]
         )
     if not (found or has_wildcards(source)):
-        raise Rejected(Message('"{source}" not found: check the build context and its .dockerignore', source=source))
+        raise Rejected(Message(t'"{source}" not found: check the build context and its .dockerignore'))
     return found
 
 
@@ -93,9 +93,7 @@ class _Builder:
             image = None
         if image is None or image.is_placeholder:
             raise Rejected(
-                Message(
-                    "the base image {name} is not simulated: use one such as node, nginx, postgres or alpine", name=name
-                )
+                Message(t"the base image {name} is not simulated: use one such as node, nginx, postgres or alpine")
             )
         return steps.Image(name, {"config": config_of(image)})
 
@@ -103,9 +101,7 @@ class _Builder:
         if stage in self._stages:
             return self._stages[stage]
         if stage.base is None:
-            raise CommandError(
-                Message("{path}: FROM scratch needs a compiled program, which is not simulated", path=self._path)
-            )
+            raise CommandError(Message(t"{self._path}: FROM scratch needs a compiled program, which is not simulated"))
         if isinstance(stage.base, steps.Stage):
             base, image, root = await self.build(stage.base)
             built = _Built(base, image, root_of(replace(image, root=root)))
@@ -144,7 +140,7 @@ class _Builder:
                 origin.stat(source := origin.resolve(mount.options.get("source", "/")))
                 files.mounts[mount.target] = origin.locate(source)._replace(read_only=True)
             else:
-                raise Rejected(Message("this mount of the type {kind} is not simulated: use COPY", kind=mount.kind))
+                raise Rejected(Message(t"this mount of the type {mount.kind} is not simulated: use COPY"))
         if step.script:
             raise Rejected(Message("a heredoc with #! is not simulated: remove that line, or COPY the script"))
         files.make_directories(step.directory)

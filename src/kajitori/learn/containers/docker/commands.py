@@ -125,7 +125,7 @@ async def docker(host: Host, call: Call) -> int:
         return await _COMMANDS[name](host, replace(call, arguments=arguments))
     usage = call.context.translate(Message("This docker is simulated. Its commands: "))
     if name not in ("help", "--help", "info", "version", "--version", "-v"):
-        problem = call.context.translate(Message("`docker {name}` is not available here. ", name=name))
+        problem = call.context.translate(Message(t"`docker {name}` is not available here. "))
         raise Failure(problem + usage + ", ".join(_COMMANDS), 2)
     call.out(usage + ", ".join(_COMMANDS) + "\n")
     return 0
@@ -139,15 +139,13 @@ async def placeholder(host: Host, call: Call) -> int:
         real = [image for each in held if (image := host.images.open(each, name)) and not image.is_placeholder]
         # A built image may lack a package that it needs, so a placeholder can replace it.
         if host.shared.registry.find(name) or (real and "delete" in flags):
-            raise Failure(Message("placeholder: the playground has the image {name} itself", name=name))
+            raise Failure(Message(t"placeholder: the playground has the image {name} itself"))
         for place in Place:
             if "delete" in flags:
                 host.images.remove(place, name)
             else:
                 host.images.put(place, name, PLACEHOLDER_CONTENT)
-        note = Message(
-            "{name} is now a placeholder: it responds to requests, but the real program does not run.\n", name=name
-        )
+        note = Message(t"{name} is now a placeholder: it responds to requests, but the real program does not run.\n")
         call.out(call.context.translate(note) * ("delete" not in flags))
     return 0
 

@@ -22,9 +22,7 @@ def _context_name(words: list[str]) -> str:
 def _parse_port(mapping: str) -> tuple[int, int]:
     if not (found := re.fullmatch(r"([0-9]{1,5}):([0-9]{1,5})(/tcp)?(@.+)?", mapping)):
         raise Failure(
-            Message(
-                "k3d: --port {mapping} is not available here: use HOST_PORT:NODE_PORT@loadbalancer", mapping=mapping
-            ),
+            Message(t"k3d: --port {mapping} is not available here: use HOST_PORT:NODE_PORT@loadbalancer"),
             2,
         )
     return int(found[1]), int(found[2])
@@ -46,5 +44,5 @@ async def run(host: Host, call: Call) -> int:
             load_images(host, call, names)
         case _:
             known = "`cluster create`, `cluster list`, `cluster delete`, `image import NAME`"
-            raise Failure(call.context.translate(Message("k3d: only {known} are available here", known=known)), 2)
+            raise Failure(call.context.translate(Message(t"k3d: only {known} are available here")), 2)
     return 0

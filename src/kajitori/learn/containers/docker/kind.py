@@ -33,7 +33,7 @@ async def run(host: Host, call: Call) -> int:
             call.err(call.context.translate(Message("This kind is simulated.\n")))
         case _:
             known = "`create cluster`, `delete cluster`, `get clusters`, `get nodes`, `load docker-image NAME`"
-            problem = Message("kind: only {known} are available here; Reset deletes the cluster", known=known)
+            problem = Message(t"kind: only {known} are available here; Reset deletes the cluster")
             if list(call.arguments) not in ([], ["help"], ["--help"], ["-h"]):
                 raise Failure(call.context.translate(problem), 2)
             call.out(call.context.translate(problem) + "\n")
@@ -52,9 +52,7 @@ async def _read_config(call: Call, path: str) -> tuple[str, dict[int, int]]:
     except AttributeError, KeyError, OverflowError, TypeError, ValueError:
         shape = "nodes: [{extraPortMappings: [{containerPort: 30080, hostPort: 8080}]}]"
         raise Failure(
-            Message(
-                "kind: {path} is not a cluster configuration: it should have the form `{shape}`", path=path, shape=shape
-            )
+            Message(t"kind: {path} is not a cluster configuration: it should have the form `{shape}`")
         ) from None
 
 
@@ -83,7 +81,5 @@ def map_ports(host: Host, call: Call, ports: dict[int, int]) -> None:
     host.shared.fabric.node_ports = ports
     for outer, inner in ports.items():
         if outer != inner:
-            note = Message(
-                "[Until a reload, localhost:{outer} leads to port {inner} of the nodes.]\n", outer=outer, inner=inner
-            )
+            note = Message(t"[Until a reload, localhost:{outer} leads to port {inner} of the nodes.]\n")
             call.err(call.context.translate(note))

@@ -43,9 +43,7 @@ async def _crictl(host: Host, call: Call) -> int:
 
 async def run_on_node(host: Host, call: Call, node: Object, command: Sequence[str]) -> int:
     name = name_of(node)
-    note = Message(
-        "[This is {name}; each node has its own files. It has no files of the kubelet, and no docker.]\n", name=name
-    )
+    note = Message(t"[This is {name}; each node has its own files. It has no files of the kubelet, and no docker.]\n")
     call.err(call.context.translate(note))
     image = host.find(call, "kajitori.dev/node")[1]
     files, root = host.new_files(host.shared.disks.of_node(name, node)), root_of(image)

@@ -45,9 +45,7 @@ def _parse_ports(host: Host, flags: Flags) -> dict[int, int]:
     ports = {}
     for each in flags.every("publish"):
         if not (found := re.fullmatch(r"(?:127\.0\.0\.1:|0\.0\.0\.0:)?([1-9][0-9]{0,4}):([0-9]{1,5})(/tcp)?", each)):
-            raise Failure(
-                Message("docker: -p {name} is not available here: use -p HOST_PORT:CONTAINER_PORT", name=each), 125
-            )
+            raise Failure(Message(t"docker: -p {each} is not available here: use -p HOST_PORT:CONTAINER_PORT"), 125)
         if int(found[1]) in host.shared.fabric.forwarded:
             raise _error(f"Bind for 0.0.0.0:{found[1]} failed: port is already allocated")
         ports[int(found[1])] = int(found[2])
@@ -58,9 +56,7 @@ def _mount_files(host: Host, call: Call, image: Image, flags: Flags) -> FileSyst
     files, own = host.new_files(root_of(image)), call.machine.files
     for each in flags.every("volume"):
         if not (found := re.fullmatch(r"([\w.-]+|[./][^:]*):(/[^:]+)(:r[ow])?", each)):
-            raise Failure(
-                Message("docker: -v {name} is not available here: use -v NAME_OR_PATH:/PATH[:ro]", name=each), 125
-            )
+            raise Failure(Message(t"docker: -v {each} is not available here: use -v NAME_OR_PATH:/PATH[:ro]"), 125)
         if found[1][0] not in "/.":
             mount = Mount(host.shared.disks.lasting(f"docker/{found[1]}"))
         else:
@@ -93,16 +89,11 @@ def _create(host: Host, call: Call, flags: Flags, image: Image) -> Container:
     fabric, own_id = host.shared.fabric, secrets.token_hex(32)
     if (name := flags.text("name", own_id[:12])) in host.containers:
         raise _error(
-            Message(
-                'Conflict. The container name "/{name}" is already in use: remove it with `docker rm -f {name}`',
-                name=name,
-            )
+            Message(t'Conflict. The container name "/{name}" is already in use: remove it with `docker rm -f {name}`')
         )
     if len(host.containers) >= CONTAINERS_MAX:
         raise _error(
-            Message(
-                "the playground holds at most {limit} containers: remove one with `docker rm -f`", limit=CONTAINERS_MAX
-            )
+            Message(t"the playground holds at most {CONTAINERS_MAX} containers: remove one with `docker rm -f`")
         )
     ports, files = _parse_ports(host, flags), _mount_files(host, call, image, flags)
     address = next(each for number in range(2, 254) if (each := f"172.17.0.{number}") not in fabric.hosts)
@@ -212,7 +203,7 @@ async def remove(host: Host, call: Call) -> int:
             raise
         if container.is_running and "force" not in flags:
             raise _error(
-                Message('cannot remove container "{word}": container is running: stop it first, or use -f', word=word),
+                Message(t'cannot remove container "{word}": container is running: stop it first, or use -f'),
                 1,
             )
         await container.stop(0)

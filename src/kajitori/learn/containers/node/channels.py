@@ -50,7 +50,7 @@ class Channels:
 
     def _resources_of(self, number: int) -> ExitStack:
         if len(self._open) >= CHANNELS_MAX:
-            raise not_simulated(self._call, Message("a process with more than {limit} connections", limit=CHANNELS_MAX))
+            raise not_simulated(self._call, Message(t"a process with more than {CHANNELS_MAX} connections"))
         self.close(number)
         return self._open.setdefault(number, ExitStack())
 
@@ -87,7 +87,7 @@ class Channels:
             return Response(200)
         if request.url.scheme != scheme:
             fault = Fault.NOT_SIMULATED if scheme == "tcp" else Fault.EMPTY
-            return failed(fault, Message("the server on this port does not speak {scheme}", scheme=request.url.scheme))
+            return failed(fault, Message(t"the server on this port does not speak {request.url.scheme}"))
         if len(self._open) >= CHANNELS_MAX // 2:
             return _CLOSED
         number = next(self._numbers)
@@ -149,9 +149,7 @@ class Channels:
             self._post(number, "connect", self._machine.network.address_of(host))
             if not socket.peer.is_accepted:
                 if await socket.peer.read():
-                    self._machine.report_gap(
-                        Message("raw TCP data for the server at {host}:{port}", host=host, port=port)
-                    )
+                    self._machine.report_gap(Message(t"raw TCP data for the server at {host}:{port}"))
                 socket.close()
             await self._relay(number, socket)
 
@@ -173,7 +171,7 @@ class Channels:
             network = self._machine.network
             addresses = await network.resolve(host)
             if not addresses and network.is_outside(host):
-                self._machine.report_gap(Message("the Internet ({host})", host=host))
+                self._machine.report_gap(Message(t"the Internet ({host})"))
             self._post(number, "addresses", addresses)
 
         self._start(number, look_up)

@@ -90,11 +90,7 @@ def _install(call: Call, flags: Flags, named: list[str]) -> None:
     for name, version in wanted.items():
         if (package := find_package(name, str(version))) is None:
             call.err(
-                Message(
-                    "npm warn skipped {name}: it is not available in the playground, which has {names}",
-                    name=name,
-                    names=", ".join(NAMES),
-                )
+                Message(t"npm warn skipped {name}: it is not available in the playground, which has {', '.join(NAMES)}")
                 + "\n"
             )
             continue

@@ -69,9 +69,7 @@ class _Process:
     def _obey(self, reply: Object) -> None:
         self._ended_ms = self._machine.clock.now() * 1000
         if len(self._events) > _EVENTS_MAX:
-            raise not_simulated(
-                self._call, Message("a process with more than {limit} unhandled events", limit=_EVENTS_MAX)
-            )
+            raise not_simulated(self._call, Message(t"a process with more than {_EVENTS_MAX} unhandled events"))
         try:
             for name, *values in map(json.loads, reply["actions"]):
                 self._actions[name](*values)
@@ -101,7 +99,7 @@ class _Process:
 
     def _gap(self, what: str, name: str = "") -> None:
         """`what` is the id of a message, whose only field is `name`."""
-        text = Message(printable(what[:200]), name=printable(name[:200]))
+        text = Message.from_id(printable(what[:200]), {"name": printable(name[:200])})
         if len(self._gaps) < _GAPS_MAX and text not in self._gaps:
             self._gaps.add(text)
             self._machine.report_gap("node: " + text)
@@ -135,7 +133,7 @@ async def run(call: Call) -> int:
         return 0
     for name in ("NODE_OPTIONS", "TZ"):
         if call.env.get(name, "UTC") != "UTC":
-            machine.report_gap(Message("node: the variable {name}", name=name))
+            machine.report_gap(Message(t"node: the variable {name}"))
     words = flags.words
     if "eval" in flags or "print" in flags:
         start |= {"source": flags.text("eval", flags.text("print")), "prints": "print" in flags}

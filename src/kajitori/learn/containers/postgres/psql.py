@@ -40,7 +40,7 @@ class _Psql:
 
     def _set_variable(self, name: str, text: str) -> None:
         if name != "ON_ERROR_STOP":
-            raise not_simulated(self._call, translations.Message("psql: the variable {name}", name=name))
+            raise not_simulated(self._call, translations.Message(t"psql: the variable {name}"))
         self.stops_on_error = text.lower() not in ("0", "off", "false")
 
     async def run_sql(self, sql: str, source: Input) -> bool:

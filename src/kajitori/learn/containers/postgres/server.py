@@ -129,7 +129,7 @@ class _Server:
         names = self._machine.files.names(_SCRIPTS) if self._machine.files.kind(_SCRIPTS) else []
         for path in (f"{_SCRIPTS}/{name}" for name in names if name[0] != "."):
             if path.endswith((".sql.gz", ".sql.xz", ".sql.zst")):
-                raise not_simulated(call, Message("the compressed script {path}", path=path))
+                raise not_simulated(call, Message(t"the compressed script {path}"))
             runner = runners.get(path.rpartition(".")[2])
             call.out(f"/usr/local/bin/docker-entrypoint.sh: {'running' if runner else 'ignoring'} {path}\n")
             if runner and (code := await execute(call, [*runner, path])):
@@ -138,9 +138,7 @@ class _Server:
 
     async def _accept(self, request: Request) -> Response:
         if request.method != CONNECT:
-            return failed(
-                Fault.EMPTY, Message("the server on this port does not speak {scheme}", scheme=request.url.scheme)
-            )
+            return failed(Fault.EMPTY, Message(t"the server on this port does not speak {request.url.scheme}"))
         if request.socket:
             request.socket.is_accepted = True
             connection = Connection(request.socket)

@@ -160,7 +160,7 @@ class Sessions:
             session.prepared[name] = each
         if len(session.prepared) + len(session.custom_names) > _REMEMBERED_MAX:
             raise self._not_simulated(
-                translations.Message("more than {limit} prepared statements and settings", limit=_REMEMBERED_MAX)
+                translations.Message(t"more than {_REMEMBERED_MAX} prepared statements and settings")
             )
         return messages
 
@@ -235,7 +235,7 @@ class Sessions:
         rows = await self._backend.query(_STATE.format(names=", ".join(map(literal, (*session.custom_names, "role")))))
         if lost := next((what for kind, _, what in rows if kind == "lost"), ""):
             what = next((each for each in _LOST if each == lost), lost)
-            raise self._not_simulated(translations.Message("{what} while another connection is used", what=what))
+            raise self._not_simulated(translations.Message(t"{what} while another connection is used"))
         session.settings = {name: text for kind, name, text in rows if kind == "setting"}
         session.parked = [session.prepared[name] for kind, name, _ in rows if kind == "prepared"]
 

@@ -20,13 +20,13 @@ _DNS_TIMEOUT_S = 5
 async def _reach_dns(call: Call, host: str, server: str) -> None:
     network = machine_of(call).network
     if (server := server or network.dns_server) != dns.SERVER:
-        call.machine.report_gap(Message("the DNS server {server}", server=server))
+        call.machine.report_gap(Message(t"the DNS server {server}"))
     if server != dns.SERVER or not await network.reaches_dns():
         await call.machine.pace.sleep(_DNS_TIMEOUT_S)
         call.out(";; connection timed out; no servers could be reached\n\n")
         raise Failure("")
     if not network.address_of(host) and network.is_outside(host):
-        call.machine.report_gap(Message("the Internet ({host})", host=host))
+        call.machine.report_gap(Message(t"the Internet ({host})"))
 
 
 def _records(records: dns.Records) -> str:
@@ -94,7 +94,7 @@ async def getent(call: Call) -> int:
     network, host = machine_of(call).network, call.arguments[1]
     records, addresses = network.search(host) or dns.Records(host), await network.resolve(host)
     if not addresses and network.is_outside(host):
-        call.machine.report_gap(Message("the Internet ({host})", host=host))
+        call.machine.report_gap(Message(t"the Internet ({host})"))
     call.out("".join(f"{each:15} {records.alias or records.name}\n" for each in addresses))
     return 0 if addresses else 2
 

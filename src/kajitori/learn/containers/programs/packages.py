@@ -31,7 +31,7 @@ async def run(call: Call) -> int:
         call.out(f"Nothing is downloaded. The simulated packages are: {' '.join(sorted(_PACKAGES))}\n")
     for name in () if verb == "clean" else names:
         if name not in _PACKAGES:
-            call.err(Message("W: skipped {name}: it is not available in the playground", name=name) + "\n")
+            call.err(Message(t"W: skipped {name}: it is not available in the playground") + "\n")
             machine_of(call).report_gap(f"{call.name} {verb} {name}")
             continue
         for program in _PACKAGES[name]:

@@ -53,9 +53,7 @@ async def accept(call: Call, respond: Listener, scheme: str, request: Request) -
     if request.method == CONNECT:
         return Response(200)
     if request.url.scheme != scheme:
-        return failed(
-            Fault.EMPTY, Message("the server on this port does not speak {scheme}", scheme=request.url.scheme)
-        )
+        return failed(Fault.EMPTY, Message(t"the server on this port does not speak {request.url.scheme}"))
     if not request.headers.get("user-agent", "").startswith("kube-"):
         await machine.compute(machine.image.server.request_cpu_s)
     with suppress(Failure, BrokenPipe, OSError):
@@ -163,9 +161,7 @@ class _Described:
                 self._settings["port"] = str(port)
                 scheme = "http" if server.root or server.responses else ""
                 if not scheme:
-                    self._machine.report_gap(
-                        Message("{name} (it only accepts connections on port {port})", name=server.name, port=port)
-                    )
+                    self._machine.report_gap(Message(t"{server.name} (it only accepts connections on port {port})"))
                 stack.enter_context(self._machine.listening(port, partial(accept, call, self._respond, scheme)))
             call.out(as_lines(expand(server.logs, self._variables())))
             await until_stopped(call)

@@ -238,7 +238,7 @@ class Kubectl:
     def reject_with(self, what: str, *flags: str) -> None:
         for flag in flags:
             if flag in self.flags:
-                raise Error(Message("--{flag} with {what} is not available here", flag=flag, what=what))
+                raise Error(Message(t"--{flag} with {what} is not available here"))
 
 
 def _with_query(path: str, query: dict[str, Any]) -> str:

@@ -51,14 +51,10 @@ def _profile(k: Kubectl) -> str:
 def _check_flags(k: Kubectl, target: Target) -> None:
     flags, is_copy = k.flags, "copy-to" in k.flags
     if target.kind.kind not in ("Pod", "Node") or (is_copy and target.kind.kind == "Node"):
-        raise Error(Message("debugging a {kind} in this way is not available here", kind=target.kind.kind))
+        raise Error(Message(t"debugging a {target.kind.kind} in this way is not available here"))
     if _profile(k) not in _PROFILES:
         raise Error(
-            Message(
-                "the profile {k} is not available here: choose from {profiles}",
-                k=quoted(_profile(k)),
-                profiles=", ".join(_PROFILES),
-            )
+            Message(t"the profile {quoted(_profile(k))} is not available here: choose from {', '.join(_PROFILES)}")
         )
     for name in ("replace", "same-node", "set-image"):
         if name in flags and not is_copy:

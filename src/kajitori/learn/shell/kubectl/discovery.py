@@ -20,7 +20,7 @@ _ENUM_MAX = 4
 async def api_resources(k: Kubectl) -> None:
     flags = k.flags
     if (output := flags.text("output")) not in ("", "name", "wide"):
-        raise Error(Message("-o {output} is not available here: use name or wide", output=output))
+        raise Error(Message(t"-o {output} is not available here: use name or wide"))
     if (order := {"": "group", "name": "plural", "kind": "kind"}.get(flags.text("sort-by"))) is None:
         raise Error("--sort-by accepts only name or kind")
     kinds: dict[str, Resource] = {}

@@ -30,11 +30,9 @@ def _listening(
     k.call.out(announcement)
     url = f"http://localhost:{next(iter(listeners))}"
     if has_pages:
-        note = Message(
-            "[Only this page reaches {url}: use the browser pane or curl. + opens another terminal.]", url=url
-        )
+        note = Message(t"[Only this page reaches {url}: use the browser pane or curl. + opens another terminal.]")
     else:
-        note = Message("[Only this page reaches {url}: use curl. + opens another terminal.]", url=url)
+        note = Message(t"[Only this page reaches {url}: use curl. + opens another terminal.]")
     k.note(k.call.context.translate(note))
     ports.update(listeners)
     k.call.process.ports = tuple(listeners)

@@ -82,7 +82,7 @@ def _printf(layout: str, *values: Any) -> str:
         if verb[4] == "%":
             return "%"
         if verb[4] not in tuple("sqvtdfe"):
-            raise ValueError(Message("the verb {verb} is not available here", verb=verb[0]))
+            raise ValueError(Message(t"the verb {verb[0]} is not available here"))
         return _format_value(verb, rest.pop(0)) if rest else f"%!{verb[4]}(MISSING)"
 
     text = _VERB.sub(replace, layout)

@@ -119,7 +119,7 @@ def _parse_operand(token: str) -> _Operand:
     if token in (*FUNCTIONS, "and", "or"):
         return _Operand("function", token)
     if token in ("define", "template", "block", "call", "html", "js"):
-        raise TemplateError(Message("{token} is not available here", token=quoted(token)))
+        raise TemplateError(Message(t"{quoted(token)} is not available here"))
     if token.isidentifier():
         raise TemplateError(f"function {quoted(token)} not defined")
     if (reference := _REFERENCE.fullmatch(token)) is not None:

@@ -66,9 +66,7 @@ def note_other_kubeconfig(call: Call) -> None:
     """A command that was meant for another user or cluster must not seem to have used it."""
     names = call.env.get("KUBECONFIG", "").split(":")
     if others := [each for each in names if each and posixpath.normpath(call.path(each)) != KUBECONFIG_PATH]:
-        note = Message(
-            "[KUBECONFIG is ignored here: {path} is not read. `unset KUBECONFIG` ends this note.]\n", path=others[0]
-        )
+        note = Message(t"[KUBECONFIG is ignored here: {others[0]} is not read. `unset KUBECONFIG` ends this note.]\n")
         call.err(call.context.translate(note))
 
 
@@ -82,9 +80,8 @@ def use_alias(call: Call, name: str, namespace: str = "") -> None:
     if context.containers:
         context.containers.context_alias = name
     note = Message(
-        "[In this terminal, the context {name} is another name for the playground's only cluster. Its nodes are "
-        "simulated-1 to simulated-3, and all run pods. Images and LoadBalancer addresses arrive at once.]\n",
-        name=name,
+        t"[In this terminal, the context {name} is another name for the playground's only cluster. Its nodes are "
+        t"simulated-1 to simulated-3, and all run pods. Images and LoadBalancer addresses arrive at once.]\n"
     )
     call.err(context.translate(note))
 
@@ -95,9 +92,7 @@ def drop_alias(call: Call, name: str) -> None:
     if name != OWN and config["contexts"].pop(name, None) and config["current-context"] == name:
         config["current-context"] = OWN
         call.context.namespace = config["contexts"].get(OWN, {}).get("namespace") or "default"
-    note = Message(
-        "[Only the context {name} is removed. The cluster and its objects stay until you press Reset.]\n", name=name
-    )
+    note = Message(t"[Only the context {name} is removed. The cluster and its objects stay until you press Reset.]\n")
     call.err(call.context.translate(note))
 
 
@@ -112,19 +107,13 @@ def resolve_context(context: Context, name: str) -> tuple[str, str]:
     if config["clusters"].get(cluster, {"server": SERVER} if cluster == OWN else {}).get("server") != SERVER:
         raise Error(
             Message(
-                "the cluster {cluster} of the context {name} is not available here: return with `{restore}`",
-                cluster=quoted(cluster),
-                name=quoted(name),
-                restore=restore,
+                t"the cluster {quoted(cluster)} of the context {quoted(name)} is not available here: "
+                t"return with `{restore}`"
             )
         )
     credentials = config["users"].get(user, {})
     if not credentials.get("token") and (user != OWN or credentials):
         raise Error(
-            Message(
-                "logging in as {user} without a token is not available here: return with `{restore}`",
-                user=quoted(user),
-                restore=restore,
-            )
+            Message(t"logging in as {quoted(user)} without a token is not available here: return with `{restore}`")
         )
     return entry.get("namespace") or "default", credentials.get("token", "")

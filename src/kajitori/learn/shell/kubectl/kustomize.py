@@ -83,7 +83,7 @@ def _sort_key(obj: Object) -> tuple[object, ...]:
 
 def _check_fields(entry: Object, known: str) -> Object:
     for name in sorted(entry.keys() - known.split()):
-        raise Error(Message("the field {name} of a kustomization is not available here", name=name))
+        raise Error(Message(t"the field {name} of a kustomization is not available here"))
     return entry
 
 

@@ -86,7 +86,7 @@ def _looks_like_file(word: str) -> bool:
 def _unknown_command(context: Context, group: str, word: str) -> Error:
     listed = context.translate(Message("`kubectl help` lists the commands."))
     if (name := f"{group} {word}".lstrip()) in _ABSENT:
-        return Error(Message("the command `kubectl {name}` is not available here: {fix}", name=name, fix=listed))
+        return Error(Message(t"the command `kubectl {name}` is not available here: {listed}"))
     advice = suggest(context, word, subcommands(group)) or listed
     return Error(f"unknown command {quoted(word)} for {quoted(f'kubectl {group}'.rstrip())}\n{advice}")
 
@@ -97,12 +97,10 @@ def _parse_flags(context: Context, name: str, arguments: list[str]) -> Flags:
         flags = parse_flags(declared, arguments)
     except FlagError as error:
         command = f"kubectl {name}".rstrip()
-        usage = context.translate(Message("See '{command} --help' for usage.", command=command))
+        usage = context.translate(Message(t"See '{command} --help' for usage."))
         if not error.unknown:
             raise Error(f"{error}\n{usage}") from None
-        problem = context.translate(
-            Message("the flag {unknown} is unknown or not available here", unknown=error.unknown)
-        )
+        problem = context.translate(Message(t"the flag {error.unknown} is unknown or not available here"))
         advice = explain_flag(context, name, error.unknown) or suggest(context, error.unknown, long_names(declared))
         raise Error(f"{problem}\n{advice or usage}") from None
     if flags.words and name not in COMMANDS:

@@ -27,7 +27,7 @@ def explain_flag(context: Context, command: str, flag: str) -> str | None:
     """None unless kubectl once had it."""
     if not (context.containers and (fix := _REMOVED_FLAGS.get((command, flag)))):
         return None
-    return context.translate(Message("[kubectl has removed {flag}: {fix}.]", flag=flag, fix=fix))
+    return context.translate(Message(t"[kubectl has removed {flag}: {fix}.]"))
 
 
 def explain_version(context: Context, obj: Object, kinds: Iterable[Resource]) -> list[str]:
@@ -35,9 +35,7 @@ def explain_version(context: Context, obj: Object, kinds: Iterable[Resource]) ->
     name = obj["kind"]
     if not (context.containers and (served := next((each.api_version for each in kinds if each.kind == name), ""))):
         return []
-    note = Message("[{name} needs `apiVersion: {served}`.]", name=name, served=served)
+    note = Message(t"[{name} needs `apiVersion: {served}`.]")
     if "beta" in obj["apiVersion"] and (fields := _CHANGED_FIELDS.get(name)):
-        note = Message(
-            "[{name} needs `apiVersion: {served}`, which requires {fields}.]", name=name, served=served, fields=fields
-        )
+        note = Message(t"[{name} needs `apiVersion: {served}`, which requires {fields}.]")
     return [context.translate(note)]

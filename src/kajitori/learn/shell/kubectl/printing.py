@@ -55,11 +55,7 @@ def printer_for(flags: Flags, *, has_tables: bool) -> Printer | None:
     if name == "custom-columns" and has_tables:
         return _custom_columns(argument, has_headers=not flags.is_on("no-headers"))
     formats = "json, yaml, name, jsonpath=..., go-template=..." + ", wide, custom-columns=..." * has_tables
-    raise Error(
-        Message(
-            "the output format {name} is not available here: use one of {formats}", name=quoted(name), formats=formats
-        )
-    )
+    raise Error(Message(t"the output format {quoted(name)} is not available here: use one of {formats}"))
 
 
 def as_list(objects: list[Object], metadata: Object) -> Object:

@@ -72,11 +72,7 @@ def parse_documents(k: Kubectl, text: str, source: str) -> Iterator[Any]:
         except YamlError as error:
             if place and (mark := getattr(error, "problem_mark", None)):  # kubectl counts from the document's start
                 line = "".join(parts[:place]).count("\n") + mark.line + 1
-                k.hints.append(
-                    k.call.context.translate(
-                        Message("note: this is at line {line} of {source}", line=line, source=source)
-                    )
-                )
+                k.hints.append(k.call.context.translate(Message(t"note: this is at line {line} of {source}")))
             raise Error(f"error parsing {source}: error converting YAML to JSON: {yaml_error(error)}") from None
         is_list = isinstance(document, dict) and str(document.get("kind")).endswith("List")
         if is_list and isinstance(document.get("items"), list):
@@ -105,15 +101,7 @@ def _find_lookalike(k: Kubectl, text: str, source: str) -> list[str]:
     for number, line in enumerate(text.split("\n"), 1):
         if found := _LOOKALIKE.match(line) or re.fullmatch(f'[ !"$-~]*([{_SPACES}])[ -~{_SPACES}]*', line):
             code = f"U+{ord(found[1]):04X}"
-            name = _SPACE_NAMES.get(found[1]) or Message(
-                "{description} {character}", description=unicodedata.name(found[1]).lower(), character=found[1]
-            )
-            note = Message(
-                "note: line {number} of {source} has {code} ({name}): type it in ASCII",
-                number=number,
-                source=source,
-                code=code,
-                name=name,
-            )
+            name = _SPACE_NAMES.get(found[1]) or Message(t"{found[1]}, a {unicodedata.name(found[1]).lower()}")
+            note = Message(t"note: line {number} of {source} has {code} ({name}): type it in ASCII")
             return [k.call.context.translate(note)]
     return []

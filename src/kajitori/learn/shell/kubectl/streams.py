@@ -24,8 +24,7 @@ def containers_of(k: Kubectl) -> Containers:
     if (context := k.call.context).containers is None:
         name = "run -i" if k.name == "run" else k.name
         problem = Message(
-            "`kubectl {name}` is not available here for this cluster: use the pod's page, or your own kubectl",
-            name=name,
+            t"`kubectl {name}` is not available here for this cluster: use the pod's page, or your own kubectl"
         )
         raise Error(context.translate(problem))
     return context.containers

@@ -141,7 +141,7 @@ def _resolve_node(k: Kubectl, name: str) -> str:
     context = k.call.context
     own = context.containers.node_named(name) if context.containers else name
     if own != name:
-        k.note(context.translate(Message("[Here, the node {name} is {own}.]", name=name, own=own)))
+        k.note(context.translate(Message(t"[Here, the node {name} is {own}.]")))
     return own
 
 

@@ -111,12 +111,12 @@ def find_upstream(
     key = ObjectKey(backend.namespace, backend.service)
     service = service_at(key)
     if service is None:
-        return Message("Service {key} does not exist", key=key)
+        return Message(t"Service {key} does not exist")
     spec = spec_of(service)
     transport = "UDP" if settings.protocol == "UDP" else "TCP"
     port = _port_of(spec, backend.port, transport)
     if port is None:
-        return Message("Service {key} has no {transport} port {port}", key=key, transport=transport, port=backend.port)
+        return Message(t"Service {key} has no {transport} port {backend.port}")
     name, external, fixed_port = f"{key}/{port['port']}", "", 0
     if spec.get("type") == "ExternalName":
         number = port["targetPort"] if is_port(port.get("targetPort")) else port["port"]
@@ -167,11 +167,11 @@ def _follow(
         inside = service_named(name, domain)
         if inside is None:
             if is_own_machine(name):
-                return Message("Service {key} points to {name}, the node itself", key=key, name=name)
+                return Message(t"Service {key} points to {name}, the node itself")
             return name, outside(name), {"port": number}, number
         service = service_at(inside)
         if service is None:
-            return Message("Service {key} points to Service {inside}, which does not exist", key=key, inside=inside)
+            return Message(t"Service {key} points to Service {inside}, which does not exist")
         spec = spec_of(service)
         if spec.get("type") == "ExternalName":
             continue
@@ -179,14 +179,8 @@ def _follow(
             return "", inside, {"port": number}, number
         if port := _port_of(spec, str(number), transport):
             return "", inside, port, 0
-        return Message(
-            "Service {inside}, to which {key} points, has no {transport} port {port}",
-            inside=inside,
-            key=key,
-            transport=transport,
-            port=number,
-        )
-    return Message("Service {key} points to a cycle of ExternalName Services", key=key)
+        return Message(t"Service {inside}, to which {key} points, has no {transport} port {number}")
+    return Message(t"Service {key} points to a cycle of ExternalName Services")
 
 
 def service_named(name: str, domain: str = CLUSTER_DOMAIN) -> ObjectKey | None:

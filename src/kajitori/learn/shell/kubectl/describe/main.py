@@ -77,7 +77,7 @@ async def _text(k: Kubectl, target: Target, *, with_events: bool) -> str:
     if name not in DESCRIBERS and definition(target.kind):
         k.warn(
             k.call.context.translate(
-                Message("kubectl's own layout for {name} is not available here, so all fields are listed", name=name)
+                Message(t"kubectl's own layout for {name} is not available here, so all fields are listed")
             )
         )
     text = "".join(await DESCRIBERS.get(name, _generic)(k, target))
