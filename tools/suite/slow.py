@@ -72,8 +72,9 @@ def _run_parts(report: Report, parts: Collection[str], options: Sequence[str] = 
     """End-to-end tests wait much of the time, so all parts run at once. `options` are for pytest."""
     end_to_end = (*options, *find_end_to_end_directories())
     commands = {
-        # A module stays on one worker, which sets its fixtures up once.
-        "tests": parallel_tests(SLOW, "--dist=loadfile"),
+        # A module stays on one worker, which sets its fixtures up once. These tests wait for processes and timers
+        # about half of the time, so one worker for each core would leave the cores idle once the other parts end.
+        "tests": parallel_tests(SLOW, "--dist=loadfile", workers=2 * cores()),
         "browser": end_to_end_tests("browser", *options, BROWSER_TESTS),
     }
     if ("clusters" in parts or "machines" in parts) and has_root(report):
