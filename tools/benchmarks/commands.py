@@ -5,7 +5,6 @@ Each learner has a namespace with ten healthy Deployments, on simulated nodes.
 
 import argparse
 import json
-import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -35,12 +34,7 @@ def _time(cluster: Cluster, *arguments: str) -> float:
 def _install_workloads(cluster: Cluster, namespaces: list[str]) -> None:
     documents = [_deployment(each, number) for each in namespaces for number in range(WORKLOADS_PER_LEARNER)]
     cluster.kubectl("create", "-f", "-", stdin="\n".join(documents))
-    ready = ("get", "deployments", "-A", "-o", "jsonpath={.items[*].status.readyReplicas}")
-    until_s = time.monotonic() + READY_WITHIN_S
-    while (count := len(cluster.kubectl(*ready).split())) < len(documents):
-        if time.monotonic() > until_s:
-            sys.exit(f"bench: only {count:,} Deployments are ready after {READY_WITHIN_S} s")
-        time.sleep(2)
+    cluster.wait_for_replicas(len(documents), READY_WITHIN_S)
 
 
 def _measure(learners: int) -> Iterator[tuple[str, float]]:

@@ -37,12 +37,7 @@ def time_scan(pods: int) -> float:
     with running(flags) as (cluster, _):
         print(f"creating {pods:,} pods, of which {broken:,} lack one Secret", file=sys.stderr, flush=True)
         cluster.kubectl("create", "-f", "-", stdin="\n".join(map(_deployment, numbers)))
-        ready = ("get", "deployments", "-o", "jsonpath={.items[*].status.readyReplicas}")
-        until_s = time.monotonic() + READY_WITHIN_S
-        while (count := sum(map(int, cluster.kubectl(*ready).split()))) < pods - broken:
-            if time.monotonic() > until_s:
-                sys.exit(f"bench: only {count:,} pods are ready after {READY_WITHIN_S} s")
-            time.sleep(2)
+        cluster.wait_for_replicas(pods - broken, READY_WITHIN_S)
         command = (sys.executable, "-m", "kajitori", "why", "-A", "-o", "json", f"--data-dir={cluster.data_dir}")
         times_s: list[float] = []
         for _run in range(10 * RUNS):

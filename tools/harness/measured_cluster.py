@@ -76,6 +76,15 @@ class Cluster:
     def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
         return self.kajitori("kubectl", *arguments, stdin=stdin)
 
+    def wait_for_replicas(self, count: int, limit_s: float) -> None:
+        """Wait until the Deployments of all namespaces have this many ready pods."""
+        ready = ("get", "deployments", "-A", "-o", "jsonpath={.items[*].status.readyReplicas}")
+        until_s = time.monotonic() + limit_s
+        while (found := sum(map(int, self.kubectl(*ready).split()))) < count:
+            if time.monotonic() > until_s:
+                sys.exit(f"bench: only {found:,} of {count:,} pods are ready after {limit_s} s")
+            time.sleep(2)
+
     def target(self) -> Target:
         """The API server's address with an administrator's token."""
         server = self.kubectl("config", "view", "-o", "jsonpath={.clusters[0].cluster.server}")
