@@ -15,6 +15,7 @@ from tools.vm.images import IMAGE, REGISTRY_IMAGE
 INSTALL_CONTAINERD_2 = "ln -sf /mnt/source/containerd-2/* /opt/kajitori/bin"
 """This directory is first in the PATH of Kajitori, but not in that of Docker, which keeps Debian's containerd."""
 _ARCHIVE = "/mnt/source/images/busybox.tar"
+_BACKUPS_MAX = 3
 _REGISTRY = "registry.example.com:5000"
 _KEPT_BY_DOWN = re.compile(r"^/var/(lib/kajitori|log/pods|log/containers)|kajitori\.service( +loaded +inactive|$)")
 """Files, and the stopped service."""
@@ -195,9 +196,19 @@ class Suite:
         }
         self._run(f"{_apply('PersistentVolumeClaim', 'busy', request)}; {_apply('Pod', 'busy', pod)}")
         self._run("kubectl wait --for=condition=Ready pod/busy --timeout=400s")
-        self._run("kajitori backups now; kubectl events --for pod/busy | grep HeldForCopy")
+        # A backup needs no hold if the pod happens to wait for the disk during a pass.
+        for _ in range(_BACKUPS_MAX):
+            self._run("kajitori backups now")
+            self._check_last_backup()
+            if self._run("kubectl get events --field-selector reason=HeldForCopy -o name"):
+                break
+        else:
+            raise VmError(f"none of {_BACKUPS_MAX} backups held the pod:\n{self._run('kajitori backups')}")
         _expect(self._run("kubectl exec busy -- /busybox cat /sys/fs/cgroup/cpu.max"), "200000 100000")
         self._run("kubectl delete pod/busy pvc/busy --grace-period=1")
+
+    def _check_last_backup(self) -> None:
+        """The busy pod's two files must be from one moment."""
         self._run("kajitori restore $(ls /var/lib/kajitori/cluster.backups/*.gz | tail -n 1) --data-dir /var/tmp/trial")
         ahead = "cd /var/tmp/trial/volumes; echo $(($(cat */a | wc -l) - $(cat */b | wc -l)))"
         self._run(f"test -s /var/tmp/trial/volumes/*/b; ({ahead}) | grep -x '[01]'; rm -r /var/tmp/trial")
