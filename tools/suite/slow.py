@@ -74,7 +74,8 @@ def _run_parts(report: Report, parts: Collection[str], options: Sequence[str] = 
     commands = {
         # A module stays on one worker, which sets its fixtures up once. These tests wait for processes and timers
         # about half of the time, so one worker for each core would leave the cores idle once the other parts end.
-        "tests": parallel_tests(SLOW, "--dist=loadfile", workers=2 * cores()),
+        # Until then, they get only a tenth of a core each, so a test of two minutes needs a longer limit.
+        "tests": parallel_tests(SLOW, "--dist=loadfile", "--timeout=1800", workers=2 * cores()),
         "browser": end_to_end_tests("browser", *options, BROWSER_TESTS),
     }
     if ("clusters" in parts or "machines" in parts) and has_root(report):
