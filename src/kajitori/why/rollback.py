@@ -21,7 +21,7 @@ async def note_rollback(deployment: Object, view: View) -> None:
         return
     # The abandoned template may have had other credentials than the present one.
     mask = await mask_for(abandoned, view)
-    images = dict.fromkeys(each["image"] for each in containers_of(template_of(abandoned)["spec"]))
+    images = [each["image"] for each in containers_of(template_of(abandoned)["spec"])]
     text = Message(t"revision {revision_of(abandoned)} ({listed(images)}) was rolled back: ")
 
     runs = await kept_runs_of(abandoned, view)
