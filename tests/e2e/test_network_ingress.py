@@ -15,6 +15,7 @@ from kajitori.api.kinds.core import EVENT, SECRET, SERVICE
 from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.kinds.networking import INGRESS, INGRESS_CLASS
 from kajitori.kit.clock import SystemClock
+from kajitori.network.detached.processes import ServerFiles, stop_server
 from kajitori.network.ingress.controller import IngressConfig
 from tests.support.cluster.fixed_api import FixedApi, eventually, sh
 from tests.support.cluster.ingress_controller import cancel, start_controller, until_ready
@@ -178,7 +179,8 @@ def test_ingress_serves_through_every_change_without_losing_a_request(
             backends.start(name, address)
         backends.declare()
         put_certificate(backends.api, "cert", "shop.test")
-        config = IngressConfig(tmp_path / "envoy", status_addresses=("10.89.0.1",))
+        passwords = ServerFiles(tmp_path / "passwords", tmp_path / "passwords.log")
+        config = IngressConfig(tmp_path / "envoy", status_addresses=("10.89.0.1",), password_files=passwords)
         controller, tasks = start_controller(config, backends.api, clock)
         try:
             await until_ready(controller, tasks)
@@ -202,6 +204,7 @@ def test_ingress_serves_through_every_change_without_losing_a_request(
         finally:
             await cancel(tasks)
             await controller.envoy.stop()
+            await stop_server(passwords.directory)
             for address in list(backends.running):
                 backends.stop(address)
 
