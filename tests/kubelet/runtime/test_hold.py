@@ -97,6 +97,24 @@ async def test_only_the_writers_of_the_volume_are_held_and_a_resize_meanwhile_st
     assert quotas(*files) == [FREE, "50000 100000", FREE, FREE]
 
 
+async def test_a_renewed_hold_writes_the_quota_again_but_not_after_its_end(machine):
+    file = machine.run()
+
+    async def is_written_in(held):
+        os.utime(file, (0, 0))
+        with held.renewing(0.01):
+            await asyncio.sleep(0)  # its timer starts first, so it also ends first
+            await asyncio.sleep(0.02)
+        return file.stat().st_mtime > 0
+
+    async with machine.holding() as held:
+        assert await is_written_in(held)
+        assert quotas(file) == [HELD] and len(held.containers) == 1
+        held.release()
+        assert not await is_written_in(held)
+    assert quotas(file) == [FREE]
+
+
 async def test_an_error_ends_the_hold(machine):
     file = machine.run()
     with pytest.raises(ZeroDivisionError):

@@ -9,8 +9,8 @@ guard, if that process dies or hangs; and the node agent, if both were killed.
 
 import asyncio
 import os
-from collections.abc import AsyncIterator, Callable, Collection, Iterable
-from contextlib import asynccontextmanager, suppress
+from collections.abc import AsyncIterator, Callable, Collection, Iterable, Iterator
+from contextlib import asynccontextmanager, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -109,8 +109,29 @@ class Hold:
                 with self._record.open("a") as record:
                     record.write(f"{held}|{before}|{file}\n")
                 file.write_text(held)
-            if settings:
+            if settings and container not in self.containers:
                 self.containers.append(container)
+
+    @contextmanager
+    def renewing(self, interval_s: float) -> Iterator[None]:
+        """At this interval within the block, lets the containers go for an instant.
+
+        A kernel such as 6.12 can stop a process in the middle of a write, and it then keeps the file's lock. What it
+        has used beyond its quota can take the whole hold to pay back. A new quota cancels that debt.
+        """
+        renewals = asyncio.create_task(self._keep_renewing(interval_s))
+        try:
+            yield
+        finally:
+            renewals.cancel()
+
+    async def _keep_renewing(self, interval_s: float) -> None:
+        await asyncio.sleep(interval_s)
+        while self.is_active:
+            _release(self._record)
+            for container in self.containers:
+                self.add(container)
+            await asyncio.sleep(interval_s)
 
     def release(self) -> None:
         self._ended_s = min(self._now(), self._ended_s)

@@ -4,8 +4,9 @@ import asyncio
 import mmap
 import os
 import tempfile
-from contextlib import asynccontextmanager
-from dataclasses import dataclass
+import threading
+from contextlib import asynccontextmanager, contextmanager
+from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
 from unittest.mock import AsyncMock, Mock
@@ -64,6 +65,7 @@ class Pods:
     passes: int = 8
     holds: int = 0
     is_held: bool = False
+    is_renewed: threading.Event = field(default_factory=threading.Event)
     duration_s = 1.0
 
     def find_writers(self, _places):
@@ -74,6 +76,12 @@ class Pods:
         self.holds, self.is_held, self.containers, self.left = self.holds + 1, True, containers, self.passes
         yield self
         self.is_held = False
+
+    @contextmanager
+    def renewing(self, interval_s):
+        timer = asyncio.get_running_loop().call_later(interval_s, self.is_renewed.set)
+        yield
+        timer.cancel()
 
     @property
     def is_active(self):
@@ -208,6 +216,18 @@ async def test_a_writer_that_never_rests_is_held_once_and_told(tmp_path, monkeyp
     (copy,) = await copy_all(tmp_path, keep_writing(monkeypatch, top, lambda: not pods.is_held), pods, report=report)
     assert (copy.why_live, pods.holds) == ("", 1) and describe(tmp_path / "top.copy") == describe(top)
     report.assert_called_once_with(pods, 1.0)
+
+
+async def test_a_writer_that_is_held_with_the_lock_of_a_file_is_let_go(tmp_path, monkeypatch):
+    top, pods = write_files(tmp_path / "top", {"rows": ""}), Pods()
+
+    def wait_for_lock():
+        if pods.is_held and not pods.is_renewed.wait(60):
+            pods.left = 0
+
+    before_each(monkeypatch, "refresh", wait_for_lock)
+    (copy,) = await copy_all(tmp_path, keep_writing(monkeypatch, top, lambda: not pods.is_held), pods)
+    assert (copy.why_live, pods.holds) == ("", 1) and describe(tmp_path / "top.copy") == describe(top)
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ import os
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from enum import Enum, auto
 from functools import partial
@@ -38,6 +38,7 @@ BUSY_ENTRIES_MAX = 3_000_000
 _SKIPPED_MAX = 500
 """Each is an argument of the program that makes the first pass."""
 _SCAN_IN_HOLD_MAX_S = 1.0
+_PATIENCE_MIN_S = 0.2
 _INDEX_ENTRY_BYTES = 256
 _URGENT = -10
 """The niceness of a pass for which containers wait."""
@@ -156,19 +157,29 @@ async def _hold_and_repeat(passes: Sequence[_Passes], site: Site, writers: Seque
 
 
 async def _repeat_in_hold(passes: Sequence[_Passes], hold: Hold) -> _Outcome:
-    for each in passes:
-        with each.noting_loss_of_changes():
-            await each.copy.source.flush_image()
-    await _refresh(passes, is_urgent=True)
+    usual_pass_s = sum(each.refresh_s for each in passes)
+    usual_scan_s = sum(each.scan_s for each in passes)
+
+    def unblocking(usual_s: float) -> AbstractContextManager[None]:
+        """A step that takes much longer than without a hold waits for a lock of a held writer."""
+        return hold.renewing(max(2 * usual_s, _PATIENCE_MIN_S))
+
+    with unblocking(usual_pass_s):
+        for each in passes:
+            with each.noting_loss_of_changes():
+                await each.copy.source.flush_image()
+        await _refresh(passes, is_urgent=True)
     outcome = _Outcome.DISTURBED if hold.is_active else _Outcome.TOO_SLOW
     while hold.is_active:
-        if await _refresh(passes, is_urgent=True):
-            continue
+        with unblocking(usual_pass_s):
+            if await _refresh(passes, is_urgent=True):
+                continue
         # The scan of many files is slow, and it only has to show that the quiet ones have stayed so.
-        if sum(each.scan_s for each in passes) > _SCAN_IN_HOLD_MAX_S:
+        if usual_scan_s > _SCAN_IN_HOLD_MAX_S:
             hold.release()
-        if await _confirm(passes):
-            return _Outcome.FOUND
+        with unblocking(usual_scan_s):
+            if await _confirm(passes):
+                return _Outcome.FOUND
     return outcome
 
 
@@ -181,8 +192,10 @@ async def _refresh(passes: Sequence[_Passes], *, is_urgent: bool = False) -> boo
                 os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), _URGENT)
         has_changed = False
         for each in passes:
+            began_s = time.monotonic()
             with each.noting_loss_of_changes():
                 has_changed |= each.changes is not None and each.changes.refresh()
+            each.refresh_s = time.monotonic() - began_s
         return has_changed
 
     await asyncio.sleep(TICK_S)  # what was written just now would have to be read again
@@ -205,6 +218,8 @@ class _Passes:
         self.changes: Changes | None = None
         """None if they cannot be followed."""
         self.scan_s = 0.0
+        self.refresh_s = 0.0
+        """The duration of the latest pass."""
 
     @contextmanager
     def noting_failure(self) -> Iterator[None]:
