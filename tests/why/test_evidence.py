@@ -34,13 +34,14 @@ def test_an_autoscaler_at_its_maximum_is_no_finding_once_it_is_idle(utilization,
 
 
 @pytest.mark.parametrize(
-    ("volumes", "case", "state"),
-    [("", "stale", "broken"), ("volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]", "kept", "unknown")],
+    ("mounts", "case", "state"), [("[]", "stale", "broken"), ("[{name: data, mountPath: /data}]", "kept", "unknown")]
 )
-def test_a_restart_is_no_certain_fix_if_a_volume_may_keep_the_old_secret(volumes, case, state):
+def test_a_restart_is_no_certain_fix_if_a_mounted_volume_may_keep_the_old_secret(mounts, case, state):
     secret = doc("Secret", "db", "data: {PASSWORD: bWFkZS11cA==}")
     secret["metadata"]["managedFields"] = [{"time": NOW, "fieldsV1": {"f:data": {}}}]
-    server = pod("db", "envFrom: [{secretRef: {name: db}}]", volumes, log="ERROR rejected a client\n" * 5)
+    container = f"envFrom: [{{secretRef: {{name: db}}}}], volumeMounts: {mounts}"
+    volumes = "volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]"
+    server = pod("db", container, volumes, log="ERROR rejected a client\n" * 5)
     found = {each.cause.case: each.cause for each in ask([secret, server]).result.findings}
     assert (found[case].state, "volume" in found[case].fix) == (state, case == "kept")
     assert state == "broken" or all(each.state != "broken" for each in found.values())

@@ -51,7 +51,8 @@ def test_the_cause_is_found_in_a_real_log(name):
 
 @pytest.mark.parametrize(("password", "is_kept"), [("made-up", True), ("another", False)])
 def test_a_volume_is_suspected_only_if_both_sides_have_the_same_password(password, is_kept):
-    server = served("db", container="env: [{name: POSTGRES_PASSWORD, value: made-up}]")
+    mounts = "volumeMounts: [{name: data, mountPath: /data}]"
+    server = served("db", container=f"env: [{{name: POSTGRES_PASSWORD, value: made-up}}], {mounts}")
     server[0]["spec"] |= doc("Pod", "x", f"spec: {{{DATA}}}")["spec"]
     variables = f"env: [{{name: URL, value: 'postgres://shop:{password}@db/shop'}}]"
     client = pod("web", variables, log=LOGS["node-password"][1], exit_code=1)

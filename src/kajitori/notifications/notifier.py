@@ -187,7 +187,7 @@ class Notifier:
         problems = list_problems((await scan(view)).findings, await self._space.list_problems(view))
         known = {name for each in problems if not (each.is_outage or each.is_forecast) for name in each.objects}
         for incident in self._signs.list_incidents():
-            subject = _name_top((await view.owners(incident.obj))[-1])
+            subject = _name_top(await view.workload_of(incident.obj))
             if str(subject) not in known:
                 known.add(str(subject))
                 problems.append(Problem(subject, incident.cause, is_incident=True))

@@ -59,5 +59,5 @@ class SpaceWatch:
             return Problem(subject, cause, names, DISK, is_forecast=is_forecast)
         pods = await view.some(core.POD, forecast.namespace)
         mounting = [pod for pod in pods if any(name == forecast.name for _, name in claims_of(pod))]
-        users = {str(Ref.of((await view.owners(each))[-1])) for each in mounting}
+        users = {str(Ref.of(await view.workload_of(each))) for each in mounting}
         return Problem(subject, cause, sorted(users), is_forecast=is_forecast)

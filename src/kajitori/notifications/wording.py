@@ -6,7 +6,7 @@ parameters that are known to be harmless. Its evidence and its commands are neve
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from kajitori.kit.lists import list_first
 from kajitori.kit.terminal import printable
@@ -130,12 +130,8 @@ def _is_harmless(parameter: str, cause: Cause) -> bool:
 def _describe_change(change: Change) -> str:
     # An account of `kajitori user` has the person's name as its last part.
     user = change.user.removeprefix("system:serviceaccount:kajitori-users:")
-    if change.type == "created":
-        return Message(t"{user} created {change.object} at {change.time}")
-    if change.type == "deleted":
-        return Message(t"{user} deleted {change.object} at {change.time}")
-    text: str = Message(t"{user} updated {change.object} at {change.time}")
-    for field in change.fields:
+    text: str = replace(change, user=user).describe()
+    for field in change.fields if change.type not in ("created", "deleted") else ():
         name = field["path"].rpartition(".")[2]
         if field["path"].startswith("spec.") and change.object.group == "apps" and name in _HARMLESS_FIELDS:
             text += f" ({name}: {field.get('old', '-')} → {field.get('new', '-')})"

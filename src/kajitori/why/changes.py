@@ -88,7 +88,7 @@ async def _add_change(cause: Cause, examined: Object | None, measured: Write | N
         trigger = (await find_trigger(pod, cause.origin.destination, view) if pod else None) or measured
     elif examined:  # a change counts only if the measurements have moved with it
         trigger = await _find_measured_trigger(cause, examined, view) or (measured if pod else None)
-    workload = Ref.of((await view.owners(pod))[-1]) if pod else None
+    workload = Ref.of(await view.workload_of(pod)) if pod else None
     changed = own.ref if own and not is_unread else None  # a change that nobody has read has broken nothing
     if trigger and not _is_explained_by(cause, trigger.ref, changed, workload):
         trigger = None
@@ -168,7 +168,7 @@ async def _describe(write: Write, pod: Object | None, view: View, *, is_certain:
     mask = await mask_for(pod, view)
     for each in commands:
         mask = mask.with_values_of(each.before).with_values_of(each.after)
-    subject = (await view.owners(pod))[-1] if pod else None
+    subject = await view.workload_of(pod) if pod else None
     advice = await review_fix(Proposal(commands, subject, is_certain, is_undo=is_culprit), mask, view)
     change = _summarize(write)
     return replace(change, fields=mask.hide_in(list(change.fields)), undo=advice.command)

@@ -16,8 +16,7 @@ from kajitori.why.explanation import Ref, WhyError
 from kajitori.why.facts.containers import pod_ips
 from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.names import listed
-from kajitori.why.facts.services import as_part, pods_of, port_numbers, port_of
-from kajitori.why.facts.status import is_healthy
+from kajitori.why.facts.services import as_part, healthy_pods_of, port_numbers, port_of
 from kajitori.why.hops import describe_place, hop, place_of
 from kajitori.why.observations import Observation, Part
 from kajitori.why.policies import End, is_local, policy_hop
@@ -45,7 +44,7 @@ async def trace_connection(
     namespace = other or (source[0] if target[0] in ("svc", "service", "services") else target[0])
     try:
         service = await view.get(core.SERVICE, name, namespace)
-        servers = [each for each in await pods_of(service, view) if is_healthy(each)] if service else []
+        servers = await healthy_pods_of(service, view) if service else []
     except Unreadable as error:
         raise WhyError(f"{target[1]} is not a pod that you may get, and {error}") from None
     if service is None:

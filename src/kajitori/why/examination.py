@@ -81,7 +81,7 @@ async def _word_verdict(
     """Masks what it quotes about an object, and passes its fix through the gate."""
     seen = verdict.observation
     case, mask = cases_of(seen.check)[seen.case], await mask_for(obj, view)
-    owner = (await view.owners(obj))[-1] if obj else None
+    owner = await view.workload_of(obj) if obj else None
     parameters = mask_parameters(seen, mask)
     is_certain = verdict.allows_command and not case.is_unrecognized
     proposal = Proposal(seen.commands, owner, is_certain, seen.risk or case.risk, seen.denied)

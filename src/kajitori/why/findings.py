@@ -5,6 +5,7 @@ from dataclasses import asdict, dataclass, field
 from typing import NamedTuple
 
 from kajitori.api.meta import Object
+from kajitori.kit.translations import Message
 from kajitori.why.decision import Verdict
 from kajitori.why.explanation import STATES, Category, Evidence, Ref, State
 
@@ -21,6 +22,13 @@ class Change:
     user: str
     fields: Sequence[Object] = ()
     undo: str = ""
+
+    def describe(self) -> Message:
+        if self.type == "created":
+            return Message(t"{self.user} created {self.object} at {self.time}")
+        if self.type == "deleted":
+            return Message(t"{self.user} deleted {self.object} at {self.time}")
+        return Message(t"{self.user} updated {self.object} at {self.time}")
 
 
 class Origin(NamedTuple):

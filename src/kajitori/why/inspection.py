@@ -108,7 +108,7 @@ class Inspection:
         view = self._view
         obj = await mark_restarts(obj, view) if is_a(obj, core.POD) else obj
         subject = Subject(Ref.of(obj), is_settled=summary_of(obj).is_settled or view.is_past)
-        subject.workload = Ref.of((await view.owners(obj))[-1])
+        subject.workload = Ref.of(await view.workload_of(obj))
         checks = self._select_checks(obj)
         is_missed = self._selection.has_complaint or not view.has_programs
         record = Record(obj, subject, deferred=[] if is_missed else [e for e in checks if needs_complaint(e.id)])
@@ -128,7 +128,7 @@ class Inspection:
         else:
             subject.calls = [each.call for each in subject.observations if each.call]
             behind = await path_behind(_list_troubled(subject.observations), view)
-            workloads = [Ref.of((await view.owners(each))[-1]) for each in behind.pods]
+            workloads = [Ref.of(await view.workload_of(each)) for each in behind.pods]
             subject.reaches = frozenset([*workloads, *behind.servers])
         if subject.observations and is_a(obj, core.SERVICE):
             subject.ports = ports_of(obj)

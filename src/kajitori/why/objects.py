@@ -14,7 +14,7 @@ from kajitori.why.changes import add_changes, last_change
 from kajitori.why.examination import examine
 from kajitori.why.explanation import Ref, WhyError
 from kajitori.why.facts.kept_logs import has_kept_logs
-from kajitori.why.facts.names import elsewhere, listed, similar_object
+from kajitori.why.facts.names import listed, namespaces_with, similar_object
 from kajitori.why.facts.scheduling import decision_of
 from kajitori.why.facts.status import summary_of
 from kajitori.why.findings import Cause, Explanation
@@ -111,8 +111,8 @@ async def _absence(view: View, resource: Resource, name: str, namespace: str) ->
         if resource in (core.POD, *WORKLOADS) and await has_kept_logs(resource.kind, name, namespace, view):
             text += f", and `kajitori logs {kind}/{name}{option}` prints its log"
         return text
-    if others := await elsewhere(view, resource, name):
-        return f"{text}: it exists in {listed(map(namespace_of, others))}; select one with -n"
+    if others := await namespaces_with(view, resource, name):
+        return f"{text}: it exists in {listed(others)}; select one with -n"
     if similar := await similar_object(view, resource, name, namespace):
         return f"{text}: did you mean {name_of(similar)}?"
     return f"{text}: check the name and -n; if it was deleted, {history} shows when and by whom"

@@ -34,7 +34,16 @@ from kajitori.why.facts.operators import operators_of
 from kajitori.why.facts.rbac import bindings_of_account, role_of
 from kajitori.why.facts.recovery import mark_restarts
 from kajitori.why.facts.servers import find_servers
-from kajitori.why.facts.services import FRONTS, ROUTES, backends_of, find_dns_service, likeness, pods_of, selects
+from kajitori.why.facts.services import (
+    FRONTS,
+    ROUTES,
+    backends_of,
+    find_dns_service,
+    healthy_pods_of,
+    likeness,
+    pods_of,
+    selects,
+)
 from kajitori.why.facts.status import has_lasted, is_healthy, last_written
 from kajitori.why.kinds import WORKLOADS, is_a, is_custom, owner_key, workload_kind
 from kajitori.why.observations import Witness
@@ -127,7 +136,7 @@ async def _find_parts(obj: Object, view: View) -> list[Object]:
 
 async def can_do_without(obj: Object, view: View) -> bool:
     """Whether a dependency matters only if it has a finding, and not while it is in progress or cannot be read."""
-    return is_a(obj, core.POD) or (is_a(obj, core.SERVICE) and any(map(is_healthy, await pods_of(obj, view))))
+    return is_a(obj, core.POD) or (is_a(obj, core.SERVICE) and bool(await healthy_pods_of(obj, view)))
 
 
 async def _find_servers(pod: Object, configured: Sequence[Address], view: View) -> list[Object]:

@@ -94,7 +94,7 @@ async def edit_pods(view: View, obj: Object, edit: Edit) -> list[Command]:
 
 
 async def restart(view: View, pod: Object) -> list[Command]:
-    top = (await view.owners(pod))[-1]
+    top = await view.workload_of(pod)
     if is_a(top, apps.DEPLOYMENT):
         return [Command("restart", top)]
     return delete(pod) if controller_of(pod) else []

@@ -5,7 +5,7 @@ from dataclasses import replace
 from enum import Enum, auto
 
 from kajitori.api.kinds import core, discovery, networking
-from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, namespace_of, spec_of
+from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, spec_of
 from kajitori.api.objects.pods import is_ready, is_terminal, phase
 from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.kit.translations import Message
@@ -13,7 +13,7 @@ from kajitori.network.envoy.resources.clusters import Backend, Upstream, find_up
 from kajitori.network.policy.documents import Direction
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import declared_ports, pod_ips
-from kajitori.why.facts.names import elsewhere, listed
+from kajitori.why.facts.names import listed, namespaces_with
 from kajitori.why.hops import hop, place_of
 from kajitori.why.ingress_policies import ingress_hops
 from kajitori.why.observations import Observation, Part
@@ -65,7 +65,7 @@ async def service_hops(view: View, backend: Backend, sender: Sender) -> list[Obs
                 return [hop("unreadable_service", Ref.to(core.SERVICE, unread.key.name, unread.key.namespace))]
     at = Ref.to(core.SERVICE, key.name, key.namespace)
     if (service := services[key]) is None:
-        others = [namespace_of(each) for each in await elsewhere(view, core.SERVICE, at.name)]
+        others = await namespaces_with(view, core.SERVICE, at.name)
         return [hop("service_elsewhere", at, others=listed(others)) if others else hop("no_service", at)]
     if isinstance(upstream, str):
         ports = ", ".join(str(each["port"]) for each in spec_of(service).get("ports") or ())

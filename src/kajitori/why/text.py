@@ -11,7 +11,7 @@ from kajitori.kit.terminal import printable
 from kajitori.kit.translations import Message, join, translate
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import listed
-from kajitori.why.findings import Cause, Change, Explanation
+from kajitori.why.findings import Cause, Explanation
 from kajitori.why.translations import omits_detail
 
 if TYPE_CHECKING:
@@ -109,7 +109,7 @@ def cause_lines(cause: Cause, language: str = "en") -> Iterator[str]:
         yield f"  {translate(each.source, language)}:"
         yield from (f"  | {line}" for line in each.text.splitlines()[:_QUOTED_MAX])
     if change := cause.change:
-        yield label_line(Message("Changed"), _describe_change(change), language)
+        yield label_line(Message("Changed"), change.describe(), language)
         for field in change.fields:
             yield from _field_lines(field)
     advice = {
@@ -134,14 +134,6 @@ def _field_lines(field: Object) -> Iterator[str]:
     else:
         values = (json.dumps(field[side])[:_VALUE_MAX] if side in field else "none" for side in ("old", "new"))
         yield f"  {field['path']}: {' -> '.join(values)}"
-
-
-def _describe_change(change: Change) -> Message:
-    if change.type == "created":
-        return Message(t"{change.user} created {change.object} at {change.time}")
-    if change.type == "deleted":
-        return Message(t"{change.user} deleted {change.object} at {change.time}")
-    return Message(t"{change.user} updated {change.object} at {change.time}")
 
 
 def _placement(fit: Object) -> Iterator[str]:

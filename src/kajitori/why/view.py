@@ -296,6 +296,10 @@ class View:
             found.append(parent)
         return found
 
+    async def workload_of(self, obj: Object) -> Object:
+        """The topmost of its `owners`, which may be the object itself."""
+        return (await self.owners(obj))[-1]
+
     async def events(self, obj: Object) -> list[Object]:
         """The object's events of all types, the latest first; none without the permission."""
         events = await self.some(core.EVENT, namespace_of(obj), fields=f"involvedObject.uid={uid_of(obj)}")

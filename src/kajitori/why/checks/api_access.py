@@ -11,7 +11,7 @@ from kajitori.why.check import check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.errors import list_failures
 from kajitori.why.facts.logs import log_of
-from kajitori.why.facts.mounts import mount_at
+from kajitori.why.facts.mounts import TOKEN_DIRECTORY, mount_at
 from kajitori.why.facts.names import pairs
 from kajitori.why.facts.rbac import (
     DENIAL,
@@ -22,7 +22,6 @@ from kajitori.why.observations import Observation, Observations
 from kajitori.why.repairs import create_service_account, restart
 from kajitori.why.view import Unreadable, View
 
-_DIRECTORY = "/var/run/secrets/kubernetes.io/serviceaccount"
 _NO_TOKEN = re.compile(r"kubernetes\.io/serviceaccount|(?i:in-?cluster config|service token file)|system:anonymous")
 _ROLES_MAX = 3
 _API_SERVER = re.compile(r"kubernetes\.default|KUBERNETES_SERVICE_HOST|//kubernetes\b|(?i:kubernetes api)")
@@ -40,7 +39,7 @@ async def find(pod: Object, view: View) -> Observations:
     for each, failure in await list_failures(pod, view):
         log = await log_of(each, view)
         about = {"container": each.name, "account": pod["spec"].get("serviceAccountName")}
-        if not mount_at(each, _DIRECTORY) and (match := log.search(_NO_TOKEN)):
+        if not mount_at(each, TOKEN_DIRECTORY) and (match := log.search(_NO_TOKEN)):
             yield Observation("no_token", about, [log.evidence(match)])
         elif (
             "403" in failure.line

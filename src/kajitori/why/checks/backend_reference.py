@@ -8,7 +8,7 @@ from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, key_of, name_of, namespace_of
 from kajitori.why.check import check
 from kajitori.why.explanation import Ref
-from kajitori.why.facts.names import elsewhere, listed, similar_object
+from kajitori.why.facts.names import listed, namespaces_with, similar_object
 from kajitori.why.facts.services import (
     FRONTS,
     ROUTES,
@@ -35,7 +35,7 @@ async def find(obj: Object, view: View) -> Observations:
                 about["similar"] = name_of(similar)
                 yield Observation("misspelled", about, (), commands, root, parts=[Part(root), Part(Ref.of(similar))])
             else:
-                others = listed(map(namespace_of, await elsewhere(view, core.SERVICE, each.name)))
+                others = listed(await namespaces_with(view, core.SERVICE, each.name))
                 yield Observation("absent", about | {"others": others}, root=root, parts=[Part(root)])
         elif service["spec"].get("type") != "ExternalName" and port_of(service, each.port) is None:
             number = intended_port(service, each.port)

@@ -106,7 +106,7 @@ def _case(container: Container, code: int, failure: LoggedError) -> str:
 
 async def _find_daemon(container: Container, view: View) -> dict[str, str]:
     """The program that forks, and the option that keeps it in the foreground. Empty if there is none."""
-    command, settings = " ".join(container.words), await read_program(container, view)
+    command, settings = container.command_text, await read_program(container, view)
     if re.search(r"(^|[/;&] ?|(-c|exec) )nginx( -[cegp] |$)", command) and not re.search(r"daemon\s+off", settings):
         return {"program": "nginx", "option": "-g 'daemon off;'"}
     if re.search(r"daemonize\s+yes", settings):

@@ -10,6 +10,7 @@ from kajitori.kit.translations import Message
 from kajitori.why.check import check
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import NOT_STARTED, Container, containers
+from kajitori.why.facts.errors import classify
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.mounts import mount_at, paths_in
 from kajitori.why.facts.status import quoted
@@ -52,7 +53,7 @@ async def find(pod: Object, view: View) -> Observations:
             yield Observation("architecture", about, [log.evidence(match)])
         elif ended.get("reason") in NOT_STARTED:
             error, command = ended.get("message") or "", each.spec.get("command") or [""]
-            case = _classify_error(error)
+            case = classify(error, _OF_THE_RUNTIME)
             if case == "command" and len(command) == 1 and " " in command[0].strip() and not each.spec.get("args"):
                 commands = await each.edit(view, lambda spec: spec.update(command=["sh", "-c", *spec["command"]]))
                 yield Observation("one_word", about, [each.exit_evidence(ended)], commands)
@@ -69,7 +70,7 @@ async def find(pod: Object, view: View) -> Observations:
                 )
         elif reason in _OTHERS:
             about |= {"error": message or reason, "code": ended.get("exitCode", "none")}
-            yield Observation(_classify_error(message), about, reason=reason)
+            yield Observation(classify(message, _OF_THE_RUNTIME), about, reason=reason)
 
 
 def _find_missing_mount_point(container: Container, error: str) -> dict[str, str]:
@@ -87,7 +88,3 @@ def _find_missing_mount_point(container: Container, error: str) -> dict[str, str
                 "missing": outer.file_at(path),
             }
     return {}
-
-
-def _classify_error(error: str) -> str:
-    return next((case for case, words in _OF_THE_RUNTIME.items() if re.search(words, error)), "other")

@@ -33,7 +33,7 @@ async def find(pod: Object, view: View) -> Observations:
     for each in (each for each in every if each.is_running and not each.failure(view.now_s)):
         if each.is_init:
             log = await log_of(each, view)
-            command = Evidence(Message("command"), " ".join(each.words))
+            command = each.quote_command()
             about = {"container": each.name, "gist": f": {log.gist}" if log.gist else ""}
             started_s = parse_timestamp(each.started_at) if each.started_at else view.now_s
             about["age"] = describe_age(view.now_s - started_s)
@@ -42,7 +42,7 @@ async def find(pod: Object, view: View) -> Observations:
             period = since(finished[0].state["terminated"].get("finishedAt"))
             yield Observation("sidecar", {"container": each.name, "finished": finished[0].name}, period=period)
         elif len(every) == 1 and (ports := await _find_served_ports(each, view)):
-            evidence = [Evidence(Message("command"), " ".join(each.words))]
+            evidence = [each.quote_command()]
             yield Observation("server", {"container": each.name, "ports": listed(ports)}, evidence)
     for each in every:
         if found := await _explain_start(each, view):

@@ -18,7 +18,7 @@ from kajitori.why.facts.calls import all_addresses, call_of
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.logs import NETWORK_ERROR
-from kajitori.why.facts.mounts import mounts_of
+from kajitori.why.facts.mounts import config_map_mounts
 from kajitori.why.facts.names import (
     closest,
     elsewhere,
@@ -127,7 +127,7 @@ async def _without_service(address: Address, view: View) -> Observation | None:
     if found and found.case not in _NO_CANDIDATE:
         return found
     if not address.failure:  # the network log has its own note
-        workload = Ref.of((await view.owners(address.container.pod))[-1])
+        workload = Ref.of(await view.workload_of(address.container.pod))
         view.note(
             Message(
                 t"{workload}: container {address.caller} has the address {address.host}, but there is no such Service"
@@ -258,7 +258,7 @@ async def _of_service(address: Address, view: View) -> Observation | None:
 async def _find_unread_file(address: Address, port: int | None, view: View) -> Ref | None:
     """Return the mounted ConfigMap that has the host with this port, if it has changed since the container started."""
     container = address.container
-    for mount in (each for each in mounts_of(container) if each.entry and "configMap" in each.volume):
+    for mount in config_map_mounts(container):
         source = await view.find(core.CONFIG_MAP, mount.source.get("name", ""), namespace_of(container.pod))
         text = "\n".join(((source or {}).get("data") or {}).values())
         if source and is_newer(source, container) and names_host(text, address.host, port):

@@ -16,7 +16,7 @@ from kajitori.why.facts.calls import call_of
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.denials import denies_all_egress, find_denial
-from kajitori.why.facts.names import name_workload, pairs
+from kajitori.why.facts.names import pairs
 from kajitori.why.facts.services import find_dns_service
 from kajitori.why.facts.sockets import find_other_ports
 from kajitori.why.observations import Observation, Observations
@@ -83,7 +83,7 @@ async def _find_blocked(address: Address, view: View) -> Observation | None:
         return None
     labels = {key: value for key, value in labels_of(denial.meant).items() if not key.endswith("-hash")}
     about = {"container": address.caller, "host": address.host, "port": port[1], "labels": pairs(labels) or "no label"}
-    about |= {"client": await name_workload(client, view), "meant": await name_workload(denial.meant, view)}
+    about |= {"client": name_of(await view.workload_of(client)), "meant": name_of(await view.workload_of(denial.meant))}
     about["address"] = f"{address.host}:{address.port}" if address.port else address.host
     rules = Evidence(Message(t"spec of {name_of(denial.policy)}"), json.dumps(denial.policy["spec"])[:400])
     own_labels = (denial.policy["spec"].get("podSelector") or {}).get("matchLabels") or {}

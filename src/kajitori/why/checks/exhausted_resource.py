@@ -34,7 +34,7 @@ _GROUPS = {each.kind: each.group for each in WORKLOADS}
 @check(core.POD, reads_usage=True)
 async def find(pod: Object, view: View) -> Observations:
     for container in containers(pod):
-        for claim in dict.fromkeys(each.claim for each in mounts_of(container) if each.entry and each.claim):
+        for claim in dict.fromkeys(each.claim for each in mounts_of(container) if each.claim):
             if seen := await _check_claim(container, claim, view):
                 yield seen
         if seen := await (_count_restarts if view.is_past else _count_killed_workers)(container, view):

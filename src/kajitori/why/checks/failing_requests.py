@@ -31,10 +31,10 @@ from kajitori.why.facts.request_symptoms import (
     rule_of,
 )
 from kajitori.why.facts.requests import Symptom, Traffic, count_paths, has_waited, is_bearable
-from kajitori.why.facts.services import ROUTES, backends_of, pods_of, port_of
+from kajitori.why.facts.services import ROUTES, backends_of, healthy_pods_of, port_of
 from kajitori.why.facts.settings import find_settings
 from kajitori.why.facts.severity import is_error
-from kajitori.why.facts.status import GRACE_S, is_healthy, last_written
+from kajitori.why.facts.status import GRACE_S, last_written
 from kajitori.why.facts.triggers import find_trigger_at
 from kajitori.why.facts.usage import DAY_S, LATELY_S, read_usage
 from kajitori.why.kinds import owner_key
@@ -137,7 +137,7 @@ async def _has_served(front: Object, symptom: Symptom, view: View) -> bool:
 async def _find_period(symptom: Symptom, traffic: Traffic, front: Object, ref: Ref, view: View) -> Period:
     episode = symptom.episode
     service = None if view.is_past else await view.find(core.SERVICE, ref.name, ref.namespace)
-    ready = [last_written(each) for each in await pods_of(service, view) if is_healthy(each)] if service else []
+    ready = [last_written(each) for each in await healthy_pods_of(service, view)] if service else []
     # Without a request since, a change of the rule, the Service or all its ready pods may have ended the failure.
     changed = max(last_written(front, with_status=False), last_written(service or front), min(ready, default=""))
     is_outdated = (

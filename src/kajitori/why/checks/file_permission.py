@@ -58,8 +58,8 @@ async def _denied(container: Container, path: str, mount: Mount | None, view: Vi
     if not is_run and await _is_host_path(mount, pod, view):
         return Observation("host_path", about)
     for other in (each for each in containers(pod) if each.is_init and user and not mount.source and not is_run):
-        is_writer = any(each.entry and each.name == mount.name for each in mounts_of(other))
-        if is_writer and other.security("runAsUser") != user and "chown" not in " ".join(other.words):
+        is_writer = any(each.name == mount.name for each in mounts_of(other))
+        if is_writer and other.security("runAsUser") != user and "chown" not in other.command_text:
             return Observation("owner", about | {"user": user, "other": other.name})
     is_claim = "persistentVolumeClaim" in mount.volume and user and not is_run
     if (is_claim or (mount.source and not mode & 0o004)) and container.security("fsGroup") is None:

@@ -6,7 +6,7 @@ from kajitori.api.gateway import kinds as gateway
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.why.check import check
 from kajitori.why.explanation import Ref
-from kajitori.why.facts.names import elsewhere, listed
+from kajitori.why.facts.names import listed, namespaces_with
 from kajitori.why.observations import Observation, Observations
 from kajitori.why.repairs import patch, put
 from kajitori.why.view import View
@@ -25,7 +25,7 @@ async def find(obj: Object, view: View) -> Observations:
         if (found := await view.get(gateway.GATEWAY, about["name"], about["namespace"])) is None:
             case = "no_gateway"
             key = "namespace"
-            names = [namespace_of(e) for e in await elsewhere(view, gateway.GATEWAY, about["name"])]
+            names = await namespaces_with(view, gateway.GATEWAY, about["name"])
         else:
             case, key, names = "no_listener", "sectionName", [each["name"] for each in found["spec"]["listeners"]]
             if parent.get("sectionName") in (None, *names):

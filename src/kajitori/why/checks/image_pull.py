@@ -16,7 +16,8 @@ from kajitori.kit.translations import Message
 from kajitori.why.check import check
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import Container, containers
-from kajitori.why.facts.names import closest, elsewhere, listed
+from kajitori.why.facts.errors import classify
+from kajitori.why.facts.names import closest, listed, namespaces_with
 from kajitori.why.facts.status import quoted
 from kajitori.why.observations import Observation, Observations
 from kajitori.why.repairs import Command, edit_pods
@@ -86,18 +87,14 @@ async def _cause(container: Container, reason: str, error: str, view: View) -> t
     is_present = any((full_repository(each.repository), each.tag) == (repository, tag) for each in present.values())
     if is_present and container.spec.get("imagePullPolicy") == "Always":
         return "policy", {}, await container.edit(view, lambda each: each.update(imagePullPolicy="IfNotPresent"))
-    case = (
-        "never"
-        if reason == "ErrImageNeverPull"
-        else next((c for c, words in _ERRORS.items() if re.search(words, error)), "other")
-    )
+    case = "never" if reason == "ErrImageNeverPull" else classify(error, _ERRORS)
     for name in (each.get("name", "") for each in pod["spec"].get("imagePullSecrets") or ()):
         with suppress(Unreadable):
             secret = await view.get(core.SECRET, name, namespace_of(pod))
             if secret is None and case in ("unauthorized", "rate_limit", "other"):
                 return (
                     "secret",
-                    {"secret": name, "others": listed(map(namespace_of, await elsewhere(view, core.SECRET, name)))},
+                    {"secret": name, "others": listed(await namespaces_with(view, core.SECRET, name))},
                     [],
                 )
             if secret and "docker" not in secret.get("type", "") and case in ("unauthorized", "other"):

@@ -9,7 +9,7 @@ from kajitori.why.check import check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.certificates import certificate_problem
 from kajitori.why.facts.controllers import routes_like_nginx
-from kajitori.why.facts.names import elsewhere, listed, similar_object
+from kajitori.why.facts.names import listed, namespaces_with, similar_object
 from kajitori.why.observations import Observation, Observations, Part
 from kajitori.why.repairs import patch
 from kajitori.why.view import Unreadable, View
@@ -36,7 +36,7 @@ async def find(ingress: Object, view: View) -> Observations:
                 case, detail = "misspelled", name_of(similar)
                 commands = patch(ingress, partial(_rename, index, detail))
             elif case == "absent":
-                detail = listed(map(namespace_of, await elsewhere(view, core.SECRET, name)))
+                detail = listed(await namespaces_with(view, core.SECRET, name))
             about, secret = (
                 {"name": name, "hosts": listed(hosts), "detail": detail},
                 Ref.to(core.SECRET, name, namespace),

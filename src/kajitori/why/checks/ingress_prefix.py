@@ -7,9 +7,8 @@ from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.access_log import find_responses
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.logs import log_of
-from kajitori.why.facts.services import paths_of, pods_of
+from kajitori.why.facts.services import healthy_pods_of, paths_of
 from kajitori.why.facts.settings import read_program
-from kajitori.why.facts.status import is_healthy
 from kajitori.why.observations import Observation, Observations, Part
 from kajitori.why.view import View
 
@@ -31,7 +30,7 @@ async def find(ingress: Object, view: View) -> Observations:
 
 
 async def _judge_pods(service: Object, prefix: str, view: View) -> tuple[str, list[Evidence]] | None:
-    pods = [each for each in await pods_of(service, view) if is_healthy(each)][:_PODS_MAX]
+    pods = (await healthy_pods_of(service, view))[:_PODS_MAX]
     running = [each for pod in pods for each in containers(pod) if each.is_running]
     logs = [await log_of(each, view) for each in running]
     responses = [(log, each) for log in logs for each in find_responses(log) if each["path"].startswith(prefix)]

@@ -25,6 +25,6 @@ async def find(pod: Object, view: View) -> Observations:
             for name, each in (await variables_of(server, view, with_secrets=True)).items():
                 is_shared = each.value in values or any(f":{each.value}@" in value for value in values)
                 if _INITIAL.fullmatch(name) and is_shared:
-                    root = Ref.of((await view.owners(server.pod))[-1])
+                    root = Ref.of(await view.workload_of(server.pod))
                     about = {"container": client.name, "variable": name, "server": root}
                     yield Observation("kept", about, [failure.evidence], root=root)

@@ -8,7 +8,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.why.check import check
-from kajitori.why.facts.addresses import addresses_of
+from kajitori.why.facts.addresses import PRIVATE_IP, addresses_of
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.context import context_of
 from kajitori.why.facts.errors import LoggedError, failure_of, recognized
@@ -23,7 +23,6 @@ from kajitori.why.view import View
 _LOOPBACK = re.compile(r"(?:localhost|127\.0\.0\.1|\[?::1\]?)(?![\w.])(?:(?::| |.{1,80}?\bport\W{1,2})(\d{2,5})\b)?")
 _SOCKET = re.compile(r"\.s\.PGSQL\.(\d+)")
 """Without a host, libpq connects to this socket."""
-_PRIVATE = re.compile(r"\b(?:10\.\d+|172\.(?:1[6-9]|2\d|3[01])|192\.168)\.\d+\.\d+\b")
 _LISTENING = re.compile(r"(?i)bind|listen")
 
 
@@ -92,15 +91,15 @@ def _port_beside(container: Container, values: Mapping[str, str], hosts: Iterabl
     for name in hosts:
         if re.fullmatch(r"[0-9]{2,5}", twin := values.get(re.sub(r"HOST(NAME)?$", "PORT", name), "")):
             return int(twin)
-        if match := re.search(rf"\$[({{]?{re.escape(name)}[)}}]?\"?[: ]([0-9]{{2,5}})\b", " ".join(container.words)):
+        if match := re.search(rf"\$[({{]?{re.escape(name)}[)}}]?\"?[: ]([0-9]{{2,5}})\b", container.command_text):
             return int(match[1])
     return 0
 
 
 async def _fixed(container: Container, failure: LoggedError, view: View) -> Observation | None:
     namespace, variables = namespace_of(container.pod), await variables_of(container, view)
-    for address in _PRIVATE.findall(failure.line):
-        for name in (name for name, each in variables.items() if address in _PRIVATE.findall(each.value)):
+    for address in PRIVATE_IP.findall(failure.line):
+        for name in (name for name, each in variables.items() if address in PRIVATE_IP.findall(each.value)):
             known = [each["spec"].get("clusterIP") for each in await view.all(core.SERVICE, namespace)]
             known += [status_of(each).get("podIP") for each in await view.all(core.POD, namespace)]
             if address not in known:

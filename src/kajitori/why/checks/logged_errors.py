@@ -25,9 +25,9 @@ from kajitori.why.facts.network_log import RecordedFailure, failures_of, find_re
 from kajitori.why.facts.paths import path_of
 from kajitori.why.facts.rbac import DENIAL
 from kajitori.why.facts.rejections import is_mistake_of_clients
-from kajitori.why.facts.services import pods_of
+from kajitori.why.facts.services import healthy_pods_of, pods_of
 from kajitori.why.facts.severity import Severity
-from kajitori.why.facts.status import GRACE_S, is_healthy, last_written
+from kajitori.why.facts.status import GRACE_S, last_written
 from kajitori.why.kinds import is_a
 from kajitori.why.observations import ONGOING, Observation, Observations, Period, since
 from kajitori.why.view import Unreadable, View
@@ -150,7 +150,7 @@ async def _precedes_readiness(failure: RecordedFailure, view: View) -> bool:
     """A success deletes the record of a refusal, but not that of a Service without endpoints."""
     if not failure.target or not is_a(failure.target, core.SERVICE):
         return failure.type is FailureType.UNRESOLVED and not failure.is_current
-    ready = [last_written(each) for each in await pods_of(failure.target, view) if is_healthy(each)]
+    ready = [last_written(each) for each in await healthy_pods_of(failure.target, view)]
     changed = max(min(ready, default=""), last_written(failure.target))
     return bool(ready) and failure.last_s < parse_timestamp(changed) + _RECONNECT_S
 

@@ -7,7 +7,7 @@ from kajitori.api.meta import Object, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import phase
 from kajitori.why.check import check
 from kajitori.why.explanation import Ref
-from kajitori.why.facts.names import elsewhere, listed, similar_object
+from kajitori.why.facts.names import listed, namespaces_with, similar_object
 from kajitori.why.observations import Observation, Observations
 from kajitori.why.repairs import edit_pods
 from kajitori.why.view import View
@@ -22,7 +22,7 @@ async def find(pod: Object, view: View) -> Observations:
         if await view.get(resource, name, namespace) is None:
             similar = name_of(found) if (found := await similar_object(view, resource, name, namespace)) else ""
             commands = await edit_pods(view, pod, partial(_rename, name, similar)) if similar else []
-            others = listed(map(namespace_of, await elsewhere(view, resource, name)))
+            others = listed(await namespaces_with(view, resource, name))
             yield Observation(
                 "misspelled" if similar else "absent",
                 {"name": name, "similar": similar, "others": others},

@@ -10,7 +10,7 @@ from kajitori.kit.translations import Message
 from kajitori.why.check import check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers
-from kajitori.why.facts.names import closest, elsewhere, listed, similar_object
+from kajitori.why.facts.names import closest, listed, namespaces_with, similar_object
 from kajitori.why.facts.references import Reference, references_of
 from kajitori.why.observations import Observation, Observations
 from kajitori.why.repairs import edit_pods
@@ -47,8 +47,8 @@ async def find(pod: Object, view: View) -> Observations:
         elif similar := await similar_object(view, resource, name, namespace):
             commands = await edit_pods(view, pod, partial(_rename, wanted, name_of(similar)))
             yield finding("misspelled", about | {"similar": name_of(similar)}, commands=commands)
-        elif others := await elsewhere(view, resource, name):
-            yield finding("elsewhere", about | {"other": listed(map(namespace_of, others))})
+        elif others := await namespaces_with(view, resource, name):
+            yield finding("elsewhere", about | {"other": listed(others)})
         else:
             # Many workloads of a namespace may fail, and the list depends on all its pods.
             list_unused = partial(_list_unused, resource, namespace, view)

@@ -13,7 +13,7 @@ from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.hidden_files import find_hidden_files
 from kajitori.why.facts.logs import log_of
-from kajitori.why.facts.mounts import Mount, mount_at, mounts_of, paths_in
+from kajitori.why.facts.mounts import Mount, mount_at, mounts_of, paths_in, unmounted_volumes
 from kajitori.why.facts.names import closest, listed
 from kajitori.why.facts.settings import describe_volumes
 from kajitori.why.facts.variables import variables_of
@@ -48,7 +48,7 @@ async def find(pod: Object, view: View) -> Observations:
 async def _of_mount(container: Container, mount: Mount, line: str, view: View) -> Observation | None:
     wanted, base = mount.entry.get("subPath"), mount.path.rpartition("/")[2]
     is_failing = line or container.failure(view.now_s)
-    if not mount.entry or not (wanted or is_failing) or not (files := await mount.files(container.pod, view)):
+    if not (wanted or is_failing) or not (files := await mount.files(container.pod, view)):
         return None
     about = {"path": mount.path, "volume": mount.name, "file": wanted or base, "files": listed(files)}
     if wanted and not any(f"{each}/".startswith(f"{wanted.rstrip('/')}/") for each in files):
@@ -57,7 +57,7 @@ async def _of_mount(container: Container, mount: Mount, line: str, view: View) -
         return Observation("sub_path", about, commands=commands)
     if not wanted and base in files and ("directory" in line.lower() or mount.path in paths_in(line)):
         return Observation("directory", about, commands=await container.edit(view, partial(_set_sub_path, mount, base)))
-    for path in paths_in(" ".join(container.words)) if container.failure(view.now_s) else ():
+    for path in paths_in(container.command_text) if container.failure(view.now_s) else ():
         text = files.get(mount.file_at(path), "") if mount.covers(path) else ""
         if "\r\n" in text and (text.startswith("#!") or path.endswith(".sh")):
             return Observation("line_endings", about | {"path": path, "file": mount.file_at(path)})
@@ -71,7 +71,7 @@ async def _of_path(container: Container, path: str, view: View) -> Observation |
         return None
     if own and (similar := closest(base, files or ()) or _with_stem(base, files or {})):
         return Observation("misspelled", about | {"volume": own.name, "files": listed(files or ()), "similar": similar})
-    for mount in mounts_of(container):
+    for mount in (*mounts_of(container), *unmounted_volumes(container)):
         if base in (await mount.files(pod, view) or ()):
             entry = {"name": mount.name, "mountPath": path, "subPath": base}
             # A file cannot be mounted into the read-only directory of a ConfigMap.
@@ -81,10 +81,8 @@ async def _of_path(container: Container, path: str, view: View) -> Observation |
     if found := _of_other_containers(container, path):
         return found
     for init in (each for each in containers(pod) if each.is_init and each.name != container.name):
-        for mount in (
-            each for each in mounts_of(init) if own and each.entry and each.name == own.name and not own.source
-        ):
-            command = Evidence(Message(t"command of {init.name}"), " ".join(init.words))
+        for mount in (each for each in mounts_of(init) if own and each.name == own.name and not own.source):
+            command = init.quote_command_by_name()
             return Observation(
                 "unfilled", about | {"other": init.name, "volume": mount.name, "mount": mount.path}, [command]
             )
@@ -117,7 +115,7 @@ async def _near_the_program(container: Container, view: View) -> list[Observatio
     directories = {container.spec.get("workingDir", "").rstrip("/"), *(path.rpartition("/")[0] for path in files)} - {
         ""
     }
-    for mount in (each for each in mounts_of(container) if each.entry and not each.entry.get("subPath")):
+    for mount in (each for each in mounts_of(container) if not each.entry.get("subPath")):
         if any(map(mount.covers, directories)) or mount.path.rpartition("/")[0] in directories:
             return [Observation("may_hide", {"volume": mount.name, "mount": mount.path})]
     return []
@@ -134,7 +132,7 @@ async def _of_variables(container: Container, view: View) -> list[Observation]:
 
 async def _of_relative_paths(container: Container, line: str, view: View) -> list[Observation]:
     for path in _RELATIVE.findall(line):
-        for mount in (each for each in mounts_of(container) if each.entry and not each.entry.get("subPath")):
+        for mount in (each for each in mounts_of(container) if not each.entry.get("subPath")):
             is_there = path.removeprefix("./") in (await mount.files(container.pod, view) or ())
             if is_there and mount.path != container.spec.get("workingDir", "").rstrip("/"):
                 return [Observation("relative", {"path": path, "volume": mount.name, "mount": mount.path})]
@@ -145,7 +143,7 @@ def _of_other_containers(container: Container, path: str) -> Observation | None:
     """Another container's command names a file of this name, which is not the same file."""
     base = path.rpartition("/")[2]
     for other in (each for each in containers(container.pod) if each.name != container.name):
-        theirs = [each for each in paths_in(" ".join(other.words)) if each.endswith(f"/{base}")]
+        theirs = [each for each in paths_in(other.command_text) if each.endswith(f"/{base}")]
         if theirs and all(_locate(other, each) != _locate(container, path) for each in theirs):
             about = {"path": path, "own": _locate(container, path), "other": other.name, "theirs": theirs[0]}
             return Observation("unshared", about | {"place": _locate(other, theirs[0])})
@@ -155,7 +153,7 @@ def _of_other_containers(container: Container, path: str) -> Observation | None:
 def _locate(container: Container, path: str) -> str:
     if mount := mount_at(container, path):
         return f"volume {mount.name} at {mount.file_at(path)}"
-    mounts = listed(each.path for each in mounts_of(container) if each.entry and "projected" not in each.volume)
+    mounts = listed(each.path for each in mounts_of(container) if "projected" not in each.volume)
     return f"no volume (mounts of {container.name}: {mounts})"
 
 

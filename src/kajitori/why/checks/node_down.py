@@ -1,7 +1,5 @@
 """A node is not ready or does not exist, so the status of its pods is stale."""
 
-import re
-
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of, condition_is, condition_of, is_deleting, labels_of, name_of
 from kajitori.api.objects.components import OF_NODE, stopped_on
@@ -10,6 +8,7 @@ from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.why.check import check
 from kajitori.why.explanation import Ref
+from kajitori.why.facts.errors import classify
 from kajitori.why.facts.status import is_healthy
 from kajitori.why.kinds import is_a
 from kajitori.why.observations import Observation, Observations
@@ -29,7 +28,7 @@ async def find(obj: Object, view: View) -> Observations:
         yield Observation("absent", {"node": name})
     elif not condition_is(node, "Ready") and not set(OF_NODE) & set(stopped_on(node)):
         error = (condition_of(node, "Ready") or {}).get("message") or "it has reported no status"
-        case = next((case for case, words in _ERRORS.items() if re.search(words, error)), "not_ready")
+        case = classify(error, _ERRORS, "not_ready")
         is_server = LABEL_ROLE_CONTROL_PLANE in labels_of(node) and MACHINE_IP in annotations_of(node)
         if case == "not_ready" and is_server:
             case = "server_down"

@@ -13,7 +13,7 @@ from kajitori.why.view import View
 
 @check(core.POD)
 async def find(pod: Object, view: View) -> Observations:
-    if is_healthy(pod) or not is_a(owner := (await view.owners(pod))[-1], apps.STATEFUL_SET):
+    if is_healthy(pod) or not is_a(owner := await view.workload_of(pod), apps.STATEFUL_SET):
         return
     revision, ordinal = status_of(owner).get("updateRevision"), name_of(pod).rpartition("-")[2]
     is_outdated = revision and labels_of(pod).get(LABEL_CONTROLLER_REVISION_HASH) != revision and ordinal.isdecimal()

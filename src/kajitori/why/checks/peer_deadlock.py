@@ -18,7 +18,7 @@ from kajitori.why.view import View
 
 @check(core.POD)
 async def find(pod: Object, view: View) -> Observations:
-    if is_healthy(pod) or not is_a(owner := (await view.owners(pod))[-1], apps.STATEFUL_SET):
+    if is_healthy(pod) or not is_a(owner := await view.workload_of(pod), apps.STATEFUL_SET):
         return
     namespace, period = namespace_of(pod), since(status_of(pod).get("startTime"))
     peers = re.compile(rf"(?<![\w.-]){re.escape(name_of(owner))}-(\d{{1,4}})(\.[\w.-]+)?(?![\w-])")

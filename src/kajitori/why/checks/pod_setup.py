@@ -1,12 +1,11 @@
 """The kubelet cannot prepare a pod's volumes, devices or network, has ended the pod, or cannot resize it."""
 
-import re
-
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of, condition_of, status_of
 from kajitori.api.objects.pods import phase
 from kajitori.api.objects.withheld_volumes import CAUSE, Withheld
 from kajitori.why.check import check
+from kajitori.why.facts.errors import classify
 from kajitori.why.facts.setup import STEPS, setup_failures
 from kajitori.why.observations import Observation, Observations
 from kajitori.why.view import View
@@ -46,8 +45,7 @@ async def find(pod: Object, view: View) -> Observations:
     elif failures := await setup_failures(pod, view):
         for reason, event in failures.items():
             error = event.get("message") or reason
-            known = _ERRORS.get(STEPS[reason], {})
-            case = next((name for name, words in known.items() if re.search(words, error)), STEPS[reason])
+            case = classify(error, _ERRORS.get(STEPS[reason], {}), STEPS[reason])
             withheld = annotations_of(event).get(CAUSE, "")
             yield Observation(withheld if withheld in Withheld else case, {"error": error}, reason=reason)
     elif (pending := condition_of(pod, "PodResizePending")) and pending.get("status") == "True":

@@ -15,7 +15,7 @@ from kajitori.why.facts.calls import list_failing_calls
 from kajitori.why.facts.concurrency import has_one_worker
 from kajitori.why.facts.containers import Container, containers, port_number, probe_targets
 from kajitori.why.facts.context import context_of
-from kajitori.why.facts.errors import failure_of
+from kajitori.why.facts.errors import classify, failure_of
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.probes import TIMEOUT, had_passed
@@ -194,7 +194,7 @@ async def _check_port(probe: _Probe, view: View) -> Observation | None:
     found = await _read_error(probe, view)
     name, slash, variant = found.case.partition("/")
     if name == "other" and sockets and not (sockets.reachable or sockets.local):
-        command = Evidence(Message("command"), " ".join(container.words))
+        command = container.quote_command()
         return replace(found, case=f"silent{slash}{variant}", evidence=[*evidence, command])
     return replace(found, evidence=evidence)
 
@@ -206,7 +206,7 @@ async def _is_configured(port: int | None, container: Container, view: View) -> 
 
 
 async def _read_error(probe: _Probe, view: View) -> Observation:
-    case = next((case for case, words in _ERRORS.items() if re.search(words, probe.error)), "other")
+    case = classify(probe.error, _ERRORS)
     commands = []
     if case in ("path", "protected") and (failure := await failure_of(probe.container, view)):
         case = "other" if failure.known in ("index", "permission") else case  # the log says why

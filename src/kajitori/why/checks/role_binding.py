@@ -4,7 +4,7 @@ from kajitori.api.kinds import core, rbac
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.why.check import check
 from kajitori.why.explanation import Ref
-from kajitori.why.facts.names import elsewhere, listed
+from kajitori.why.facts.names import listed, namespaces_with
 from kajitori.why.facts.rbac import ACCOUNT_PREFIX, Request, is_bound, role_of, visible_bindings
 from kajitori.why.kinds import is_a
 from kajitori.why.observations import Observation, Observations
@@ -38,7 +38,7 @@ async def find(obj: Object, view: View) -> Observations:
             if subject["kind"] == "User" and exists and is_account:
                 yield Observation("user", about, root=root)
             elif subject["kind"] == "ServiceAccount" and not exists:
-                others = [namespace_of(each) for each in await elsewhere(view, core.SERVICE_ACCOUNT, name)]
+                others = await namespaces_with(view, core.SERVICE_ACCOUNT, name)
                 others = [namespace_of(binding)] if namespace_of(binding) in others else others
                 bound = [each.get("namespace") for each in binding["subjects"] if each["name"] == name]
                 missing = Ref.to(core.SERVICE_ACCOUNT, name, named)

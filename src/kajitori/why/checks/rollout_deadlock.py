@@ -31,7 +31,7 @@ async def find(pod: Object, view: View) -> Observations:
     if would_help is False:
         return
 
-    top = (await view.owners(pod))[-1]
+    top = await view.workload_of(pod)
     yield Observation(
         "surge" if would_help else "surge/untried",
         {"deployment": name_of(top)},

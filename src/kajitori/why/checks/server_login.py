@@ -38,7 +38,7 @@ async def find(pod: Object, view: View) -> Observations:
             continue
         servers = await find_servers(client, failure.line, view)
         if len(servers) == 1 and (found := await _compare(client, servers[0], failure, view)):
-            mask, server = await mask_for(servers[0].pod, view), Ref.of((await view.owners(servers[0].pod))[-1])
+            mask, server = await mask_for(servers[0].pod, view), Ref.of(await view.workload_of(servers[0].pod))
             about = {name: mask.hide(str(each)) for name, each in found.parameters.items()}
             about |= {"container": client.name, "server": str(server)}
             root = server if found.case == "rotated" else None

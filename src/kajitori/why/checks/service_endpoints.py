@@ -11,9 +11,8 @@ from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import containers, is_scraped
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.servers import product_of
-from kajitori.why.facts.services import may_be_unused, pods_of, selector_of, slices_of
+from kajitori.why.facts.services import healthy_pods_of, may_be_unused, selector_of, slices_of
 from kajitori.why.facts.settings import find_settings
-from kajitori.why.facts.status import is_healthy
 from kajitori.why.observations import Observation, Observations, Part
 from kajitori.why.view import View
 
@@ -34,7 +33,7 @@ async def find(service: Object, view: View) -> Observations:
                 "names": listed(map(repr, sorted(names))),
             }
             yield Observation("port_name", about)
-    if pods := [each for each in await pods_of(service, view) if is_healthy(each)]:
+    if pods := await healthy_pods_of(service, view):
         async for seen in _examine_pods(service, pods, view):
             yield seen
 
@@ -42,7 +41,7 @@ async def find(service: Object, view: View) -> Observations:
 async def _examine_pods(service: Object, pods: list[Object], view: View) -> Observations:
     spec, parts = service["spec"], [Part.of_endpoints(Ref.of(service))]
     owned = list({controller_uid_of(each) or name_of(each): each for each in pods}.values())
-    images = {Ref.of((await view.owners(each))[-1]): _program(each) for each in owned[:_WORKLOADS_MAX]}
+    images = {Ref.of(await view.workload_of(each)): _program(each) for each in owned[:_WORKLOADS_MAX]}
     if len(set(images.values())) > 1 and not _are_versions(owned) and spec.get("clusterIP") != "None":
         workloads = listed(f"{ref.kind} {ref.name} ({image})" for ref, image in images.items())
         yield Observation("foreign", {"workloads": workloads}, parts=parts)

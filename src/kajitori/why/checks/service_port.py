@@ -8,7 +8,6 @@ from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, controller_uid_of, status_of
-from kajitori.kit.translations import Message
 from kajitori.why.check import check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers, declared_ports, is_scraped, probe_targets, target_port
@@ -16,10 +15,10 @@ from kajitori.why.facts.differences import compare_with_siblings
 from kajitori.why.facts.habits import START_MAX_S, is_advancing
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
-from kajitori.why.facts.services import as_part, pods_of
+from kajitori.why.facts.services import as_part, healthy_pods_of
 from kajitori.why.facts.settings import read_program
 from kajitori.why.facts.sockets import sockets_of
-from kajitori.why.facts.status import GRACE_S, is_healthy
+from kajitori.why.facts.status import GRACE_S
 from kajitori.why.gate.risks import Risk
 from kajitori.why.observations import Observation, Observations, since
 from kajitori.why.repairs import patch
@@ -29,8 +28,8 @@ from kajitori.why.view import View
 @check(core.SERVICE)
 async def find(service: Object, view: View) -> Observations:
     # The first pod of each owner, which other checks read too.
-    pods = {controller_uid_of(e): e for e in reversed(await pods_of(service, view)) if is_healthy(e)}
-    tops = {Ref.of((await view.owners(pod))[-1]): pod for pod in list(pods.values())[:5]}
+    pods = {controller_uid_of(e): e for e in reversed(await healthy_pods_of(service, view))}
+    tops = {Ref.of(await view.workload_of(pod)): pod for pod in list(pods.values())[:5]}
     ports = service["spec"].get("ports") or []
     for workload in tops if ports else ():
         found = [await _check_port(service, index, workload, tops, view) for index in range(len(ports))]
@@ -104,7 +103,7 @@ async def _describe_program(pod: Object, number: int | None, view: View) -> list
     for each in containers(pod):
         if any(port["containerPort"] == number for port in each.spec.get("ports") or ()):
             siblings = await compare_with_siblings(pod, each.name, view)
-            return [Evidence(Message(t"command of {each.name}"), " ".join(each.words)), *siblings]
+            return [each.quote_command_by_name(), *siblings]
     return []
 
 
@@ -124,7 +123,7 @@ async def _explain_silence(pod: Object, finding: Observation, view: View) -> Obs
     main = next(each for each in containers(pod) if each.spec == pod["spec"]["containers"][0])
     evidence = [
         *finding.evidence,
-        Evidence(Message("command"), " ".join(main.words)),
+        main.quote_command(),
         (await log_of(main, view)).evidence(),
     ]
     is_starting = is_advancing(await log_of(main, view), view.now_s)

@@ -7,7 +7,7 @@ from kajitori.api.kinds import apps, batch, core, discovery
 from kajitori.api.meta import Object, controller_kind_of, controller_of, key_of, labels_of, name_of, namespace_of
 from kajitori.why.check import check
 from kajitori.why.explanation import Ref
-from kajitori.why.facts.names import elsewhere, is_respelled_label, listed, pairs
+from kajitori.why.facts.names import is_respelled_label, listed, namespaces_with, pairs
 from kajitori.why.facts.services import likeness, pods_of, ready_endpoints, selector_of
 from kajitori.why.facts.status import is_idle
 from kajitori.why.kinds import is_a
@@ -62,7 +62,7 @@ async def _explain_mismatch(service: Object, workloads: list[Object], view: View
     with suppress(Unreadable):
         others = await view.labeled(core.POD, "", selector)
         # Pods beside a Service of the same name belong to another installation.
-        served = map(namespace_of, [service, *await elsewhere(view, core.SERVICE, name_of(service))])
+        served = [namespace_of(service), *await namespaces_with(view, core.SERVICE, name_of(service))]
         if namespaces := sorted(set(map(namespace_of, others)) - set(served)):
             return Observation("elsewhere", {"namespace": listed(namespaces)})  # it may be unrelated
     sharing = [each for each in workloads if 0 < len(_find_unmet(service, each)) < len(selector)]

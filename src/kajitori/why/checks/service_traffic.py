@@ -10,9 +10,8 @@ from kajitori.why.facts.containers import target_port
 from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.denials import denies_all_egress, selects_nothing
 from kajitori.why.facts.names import closest, listed, pairs
-from kajitori.why.facts.services import pods_of, ready_endpoints
+from kajitori.why.facts.services import healthy_pods_of, ready_endpoints
 from kajitori.why.facts.sockets import find_other_ports
-from kajitori.why.facts.status import is_healthy
 from kajitori.why.hops import place_of
 from kajitori.why.observations import Observation, Observations, since
 from kajitori.why.policies import End, policy_hop
@@ -21,7 +20,7 @@ from kajitori.why.view import View
 
 @check(core.SERVICE)
 async def find(service: Object, view: View) -> Observations:
-    pods = [each for each in await pods_of(service, view) if is_healthy(each)]
+    pods = await healthy_pods_of(service, view)
     if not pods:
         return
     if not await ready_endpoints(service, view):

@@ -9,7 +9,7 @@ from kajitori.api.objects.network_failures import FailureType
 from kajitori.api.objects.services import cluster_ips
 from kajitori.why.check import check
 from kajitori.why.explanation import Evidence
-from kajitori.why.facts.addresses import Address, addresses_of
+from kajitori.why.facts.addresses import PRIVATE_IP, Address, addresses_of
 from kajitori.why.facts.containers import pod_ips
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.network_log import failures_of, find_by_ip
@@ -18,7 +18,7 @@ from kajitori.why.observations import Call, Observation, Observations, Witness
 from kajitori.why.repairs import restart
 from kajitori.why.view import View
 
-_PRIVATE = re.compile(r"\b((?:10\.\d+|172\.(?:1[6-9]|2\d|3[01])|192\.168)\.\d+\.\d+):(\d{2,5})\b")
+_PRIVATE = re.compile(rf"({PRIVATE_IP.pattern}):(\d{{2,5}})\b")
 
 
 @check(core.POD)

@@ -26,7 +26,7 @@ async def find(pod: Object, view: View) -> Observations:
         failure = await failure_of(each, view)
         evidence = [failure.evidence] if failure else []
         cases = {one[:2]: "stale" for one in references_of({"containers": [each.spec]})}
-        for mount in (one for one in mounts_of(each) if one.entry):
+        for mount in mounts_of(each):
             for one in references_of({"volumes": [mount.volume]}):
                 cases[one[:2]] = cases.get(one[:2]) or ("sub_path" if mount.entry.get("subPath") else "")
         for (kind, name), case in cases.items():

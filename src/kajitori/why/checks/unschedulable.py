@@ -4,14 +4,14 @@ import json
 
 from kajitori.api.kinds import core
 from kajitori.api.kinds.pod_groups import pod_group_of
-from kajitori.api.meta import Object, namespace_of, status_of
+from kajitori.api.meta import Object, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import containers_of, is_active, node_name
 from kajitori.api.selectors import from_label_selector
 from kajitori.kit.translations import Message
 from kajitori.why.check import check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import declared_ports, quote_default_limits
-from kajitori.why.facts.names import listed, name_workload, pairs
+from kajitori.why.facts.names import listed, pairs
 from kajitori.why.facts.placement import outranking, placement
 from kajitori.why.facts.preemption import find_preemption, has_preempted
 from kajitori.why.facts.scheduling import ask_scheduler, decision_of, is_unscheduled, rejection_of, without_noise
@@ -107,7 +107,7 @@ async def _name_avoided(pod: Object, view: View) -> Evidence:
         for namespace in term.get("namespaces") or [namespace_of(pod)]:
             avoided = selected(await view.some(core.POD, namespace), from_label_selector(term.get("labelSelector")))
             by_owner = {owner_key(each): each for each in avoided if node_name(each)}
-            names.update([await name_workload(each, view) for each in by_owner.values()])
+            names.update([name_of(await view.workload_of(each)) for each in by_owner.values()])
     return Evidence(Message("its anti-affinity excludes the pods of"), listed(sorted(names)) if names else "")
 
 
@@ -118,7 +118,7 @@ async def _name_port_holders(pod: Object, view: View) -> Evidence:
     by_owner = {owner_key(each): each for each in others if node_name(each) and is_active(each)}
     for other in by_owner.values():
         for port, protocol in wanted & _list_host_ports(other):
-            holders.add(f"{port}/{protocol}: {Ref.of((await view.owners(other))[-1])}")
+            holders.add(f"{port}/{protocol}: {Ref.of(await view.workload_of(other))}")
     return Evidence(Message("its host ports are held by"), "\n".join(sorted(holders)))
 
 

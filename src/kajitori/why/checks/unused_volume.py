@@ -29,7 +29,7 @@ async def find(pod: Object, view: View) -> Observations:
         for kind in volume.keys() & _KINDS:
             yield Observation("unmounted", {"volume": volume["name"], "kind": kind})
     for each in containers(pod):
-        claims = [one for one in mounts_of(each) if one.entry and "persistentVolumeClaim" in one.volume]
+        claims = [one for one in mounts_of(each) if one.claim]
         if claims and (path := await _find_data_directory(each, view)):
             own = mount_at(each, path)
             if own is None or "emptyDir" in own.volume:

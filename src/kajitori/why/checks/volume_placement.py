@@ -23,9 +23,9 @@ async def find(pod: Object, view: View) -> Observations:
         if "ReadWriteOncePod" in error and "ReadWriteOncePod" in claim["spec"]["accessModes"]:
             users = [each for each in await users_of(claim, view) if node_name(each) and not is_deleting(each)]
             # An old pod of the same Deployment is a matter of its strategy.
-            top = uid_of((await view.owners(pod))[-1])
+            top = uid_of(await view.workload_of(pod))
             for other in users[:1]:
-                if controller_of(other) == controller_of(pod) or uid_of((await view.owners(other))[-1]) != top:
+                if controller_of(other) == controller_of(pod) or uid_of(await view.workload_of(other)) != top:
                     yield Observation("exclusive", {"claim": name_of(claim), "other": name_of(other)}, evidence)
         elif re.search("volume node affinity|PersistentVolume's node affinity|were unschedulable", error):
             volume = await view.get(core.PERSISTENT_VOLUME, claim["spec"].get("volumeName", ""))

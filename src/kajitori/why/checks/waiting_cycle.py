@@ -11,7 +11,7 @@ from kajitori.why.facts.addresses import Address, addresses_of
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import names_host
-from kajitori.why.facts.services import pods_of, selects
+from kajitori.why.facts.services import healthy_pods_of, pods_of, selects
 from kajitori.why.facts.status import is_healthy
 from kajitori.why.observations import Observation, Observations, since
 from kajitori.why.view import View
@@ -35,7 +35,7 @@ async def find(pod: Object, view: View) -> Observations:
         if _leads_to(address, pod):
             yield Observation("own", about, address.evidence, period=period)
         elif servers and (back := [each for each in await _find_awaited(servers[0], view) if _leads_to(each, pod)]):
-            about["other"] = str(Ref.of((await view.owners(servers[0]))[-1]))
+            about["other"] = str(Ref.of(await view.workload_of(servers[0])))
             yield Observation("mutual", about, [*address.evidence[:1], *back[0].evidence[:1]], period=period)
 
 
@@ -46,7 +46,7 @@ async def _find_awaited(pod: Object, view: View) -> list[Address]:
         for each in await addresses_of(pod, view)
         if _is_awaited(each) and each.service and each.container.is_troubled(view.now_s)
         if each.service["spec"].get("clusterIP") != "None" and not each.service["spec"].get("publishNotReadyAddresses")
-        if not any(map(is_healthy, await pods_of(each.service, view)))
+        if not await healthy_pods_of(each.service, view)
     ]
 
 
@@ -60,7 +60,7 @@ def _leads_to(address: Address, pod: Object) -> bool:
 
 
 async def _find_later_container(init: Container, view: View) -> tuple[str, str, list[Evidence]] | None:
-    log, command = await log_of(init, view), " ".join(init.words)
+    log, command = await log_of(init, view), init.command_text
     for port in _LOOPBACK.findall(f"{log.gist}\n{command}"):
         for other in init.pod["spec"]["containers"]:
             if re.search(rf"\b{port}\b", str([other.get(field) for field in ("ports", "command", "args")])):

@@ -17,11 +17,10 @@ from kajitori.why.facts.controllers import is_platform
 from kajitori.why.facts.habits import find_only_habit
 from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
-from kajitori.why.facts.mounts import mounts_of
+from kajitori.why.facts.mounts import config_map_mounts
 from kajitori.why.facts.names import names_host, similar_object
 from kajitori.why.facts.network_log import CLOCK_ERROR_S, RecordedFailure, failures_of, resolved_names, with_replicas
-from kajitori.why.facts.services import intended_port, pods_of, port_of, ready_endpoints, selects
-from kajitori.why.facts.status import is_healthy
+from kajitori.why.facts.services import healthy_pods_of, intended_port, pods_of, port_of, ready_endpoints, selects
 from kajitori.why.facts.variables import variables_of
 from kajitori.why.facts.writes import Write, recent_writes
 from kajitori.why.repairs import Command, patch, restart
@@ -51,6 +50,7 @@ _UNRESOLVED = re.compile(
 UNRESOLVABLE = re.compile(
     r"(?i)no such host|\bENOTFOUND|NXDOMAIN|bad address|resolve|translate host|not known|unknown ?host"
 )
+PRIVATE_IP = re.compile(r"\b(?:10\.\d+|172\.(?:1[6-9]|2\d|3[01])|192\.168)\.\d+\.\d+\b")
 _LOGGED = re.compile(r"(?<![\w.-])(?P<host>[a-z0-9][a-z0-9.-]{0,250}):(?P<port>\d{2,5})\b|\((?P<ip>[\d.]{7,15})\)")
 _OPTION = re.compile(
     r"""(?i:host(?:name)?["']? ?[=: ] ?|(?:replica|slave)of |redis\()["']?(?P<host>[a-z][a-z0-9.-]{0,250})"""
@@ -126,7 +126,7 @@ class Address:
         if self.service is None:
             return (self.failure.target, (self.protocol, self.port)) if self.failure and self.failure.target else None
         port = port_of(self.service, self.port or intended_port(self.service, 0) or 0, self.protocol)
-        server = next(filter(is_healthy, await pods_of(self.service, view)), None)
+        server = next(iter(await healthy_pods_of(self.service, view)), None)
         if port and server and (number := target_port(port, server)):
             return server, (port.get("protocol", "TCP"), number)
         return None
@@ -281,7 +281,7 @@ async def _find_trigger(address: Address, view: View) -> Write | None:
 async def _find_introductions(address: Address, view: View) -> list[Write]:
     """Return the writes to the caller's workload or ConfigMap that have replaced a value by one with this host."""
     pod = address.container.pod
-    own = [Ref.of(each) for each in ((await view.owners(pod))[-1], address.config_map) if each]
+    own = [Ref.of(each) for each in (await view.workload_of(pod), address.config_map) if each]
     host = re.compile(rf"(?<![\w.-]){re.escape(address.host)}(?![\w.-])")
     return [
         write
@@ -405,7 +405,7 @@ def _do_errors_go_on(errors: Sequence[str], container: Container, log: Log, *, n
 
 
 def _join_command(container: Container) -> str:
-    return _IDENTIFIER.sub("", " ".join(container.words))
+    return _IDENTIFIER.sub("", container.command_text)
 
 
 def _host_of(service: Object, places: dict[str, tuple[str, str, Object | None]]) -> str:
@@ -428,7 +428,7 @@ async def _read_settings(container: Container, view: View) -> list[_Setting]:
     for name, each in (await variables_of(container, view, with_secrets=container.is_troubled(view.now_s))).items():
         config_map = None if each.is_secret else each.source
         found.append(_Setting(Message(t"the variable {name}"), each.value[:_TEXT_MAX], config_map, name))
-    for mount in (each for each in mounts_of(container) if each.entry and "configMap" in each.volume):
+    for mount in config_map_mounts(container):
         for name, text in (await mount.files(container.pod, view) or {}).items():
             config_map = await view.get(core.CONFIG_MAP, mount.source["name"], namespace_of(container.pod))
             without_comments = re.sub(r"(?m)^[ \t]*#.*", "", text[:_FILE_MAX])

@@ -107,7 +107,7 @@ async def _compare_around(container: Container, moment_s: float, view: View) -> 
 
 async def _read_predecessor(container: Container, moment_s: float, view: View) -> Sequence[TimedLine]:
     """Return the kept log of the container that did this one's work at that moment."""
-    workload = (await view.owners(container.pod))[-1]
+    workload = await view.workload_of(container.pod)
     runs = (each for each in await kept_runs_of(workload, view) if each.facts["container"] == container.name)
     running = [
         each

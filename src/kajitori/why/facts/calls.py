@@ -86,5 +86,5 @@ async def find_reach(pod: Object, view: View) -> frozenset[Ref]:
     for service in (each for each in (*path.services, *logged) if not _is_collector(each)):
         found.add(Ref.of(service))
         for server in (await pods_of(service, view))[:1]:
-            found.add(Ref.of((await view.owners(server))[-1]))
+            found.add(Ref.of(await view.workload_of(server)))
     return frozenset(found)

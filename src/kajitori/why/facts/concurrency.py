@@ -17,7 +17,7 @@ async def has_one_worker(container: Container, view: View) -> bool:
     """A default gunicorn serves one request at a time."""
     if text := "\n".join((await log_of(container, view)).lines).partition("Using worker: ")[2]:
         return text.startswith("sync") and text.count("Booting worker") - text.count("WORKER TIMEOUT") <= 1
-    command = " ".join(container.words)
+    command = container.command_text
     has_one = re.search(r"gunicorn.* (-w|--workers)[ =]?1\b", command)
     return bool(has_one) and not re.search("--threads|-k |-class", command)
 
@@ -29,7 +29,7 @@ async def find_single_lane(container: Container, view: View) -> Evidence | None:
         settings = await find_settings(container, "", "", topic, view)
         counts = {count for each in settings for count in re.findall(topic, each.text, re.IGNORECASE)}
         # One process of an asynchronous server takes many requests.
-        is_asynchronous = topic is _WORKERS and re.search("uvicorn|gevent|-k |-class", " ".join(container.words))
+        is_asynchronous = topic is _WORKERS and re.search("uvicorn|gevent|-k |-class", container.command_text)
         if counts == {"1"} and not is_asynchronous:
             return Evidence(label, "\n".join(map(str, settings)))
-    return Evidence(Message("command"), " ".join(container.words)) if await has_one_worker(container, view) else None
+    return container.quote_command() if await has_one_worker(container, view) else None

@@ -64,6 +64,17 @@ class Container:
         """Its command and its arguments."""
         return [*(self.spec.get("command") or ()), *(self.spec.get("args") or ())]
 
+    @property
+    def command_text(self) -> str:
+        return " ".join(self.words)
+
+    def quote_command(self) -> Evidence:
+        return Evidence(Message("command"), self.command_text)
+
+    def quote_command_by_name(self) -> Evidence:
+        """For a finding that is not about this container alone."""
+        return Evidence(Message(t"command of {self.name}"), self.command_text)
+
     def limit(self, resource: str) -> Any:
         return ((self.spec.get("resources") or {}).get("limits") or {}).get(resource)
 
@@ -168,7 +179,7 @@ def containers(pod: Object, *, with_completed: bool = False) -> Iterator[Contain
 
 def quote_commands(template: Object) -> list[Evidence]:
     every = (Container(template, each, {}, is_init=False) for each in template["spec"]["containers"])
-    return [Evidence(Message(t"command of {each.name}"), " ".join(each.words)) for each in every]
+    return [each.quote_command_by_name() for each in every]
 
 
 def probe_targets(container: Object) -> list[Object]:

@@ -105,8 +105,8 @@ async def context_of(container: Container, failure: LoggedError, view: View) -> 
     if failure.variable:
         lines.append(f"its variables: {listed(await variables_of(container, view, with_secrets=True))}")
     evidence = [Evidence(Message(t"related settings of container {container.name}"), "\n".join(lines))]
-    if is_open and len(command := " ".join(container.words)) <= _COMMAND_MAX:
-        evidence.append(Evidence(Message("command"), command))
+    if is_open and len(container.command_text) <= _COMMAND_MAX:
+        evidence.append(container.quote_command())
     with suppress(Unreadable):
         for server in await find_servers(container, failure.line, view) if failure.known in SERVER_ERRORS else ():
             evidence += await _describe_server(server, failure.known, view)
@@ -124,7 +124,7 @@ async def _find_root(client: Container, failure: LoggedError, view: View) -> Ref
         named = [await view.find(core.SERVICE, e.name, e.namespace) for e in await servers_named_by(client.pod, view)]
         servers = await find_servers(client, failure.line, view, list(filter(None, named)))
         if len(servers) == 1 and kind == "server":
-            return Ref.of((await view.owners(servers[0].pod))[-1])
+            return Ref.of(await view.workload_of(servers[0].pod))
         if len(servers) == 1:
             return next((Ref.of(each) for each in named if each and selects(each, servers[0].pod)), None)
     return None

@@ -15,6 +15,7 @@ from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
 from kajitori.kit.translations import Message
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.credentials import mask_for
+from kajitori.why.facts.mounts import TOKEN_DIRECTORY
 from kajitori.why.facts.status import revision_of
 from kajitori.why.kinds import is_a, owner_key
 from kajitori.why.repairs import template_of
@@ -32,7 +33,6 @@ _OF_A_CONTAINER = (
 )
 _SMALL_LIMITS = {"memory": "32Mi", "cpu": "20m", "ephemeral-storage": "10Mi"}
 """Few programs work below these."""
-_TOKEN_DIRECTORY = "/var/run/secrets/kubernetes.io/serviceaccount"
 _LINES_MAX, _COMPARED_MAX = 8, 200
 
 
@@ -91,12 +91,12 @@ async def _find_same_command(pod: Object, own: Mapping[str, str], view: View) ->
     """Services that share one image differ in their commands, so the same command is probably a copying mistake."""
     if "command" not in own:
         return []
-    top = (await view.owners(pod))[-1]
+    top = await view.workload_of(pod)
     others = await view.index(core.POD, namespace_of(pod), _by_owner)
     for other, *_ in list(others.values())[:_COMPARED_MAX]:
         for each in other["spec"]["containers"]:
             if (each.get("image"), _join_command(each)) == (own.get("image"), own["command"]):
-                workload = (await view.owners(other))[-1]
+                workload = await view.workload_of(other)
                 if uid_of(workload) != uid_of(top):
                     source = Message(t"the same image and command as {workload['kind']} {name_of(workload)}")
                     return [Evidence(source, own["command"])]
@@ -146,7 +146,7 @@ def _list_settings(spec: Object, container: str) -> dict[str, str]:
     volumes = {each["name"]: each for each in spec.get("volumes") or ()}
     for each in own.get("volumeMounts") or ():
         # The template of a StatefulSet lacks the volumes of its claim templates.
-        if each["mountPath"] != _TOKEN_DIRECTORY and each["name"] in volumes:
+        if each["mountPath"] != TOKEN_DIRECTORY and each["name"] in volumes:
             found[f"mount {each['mountPath']}"] = _format(volumes[each["name"]])
     found |= {f"pod's {field}": _format(spec[field]) for field in _OF_A_POD if spec.get(field)}
     for each in containers_of(spec):

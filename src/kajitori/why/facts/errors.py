@@ -225,3 +225,8 @@ def recognized(source: str, lines: list[str]) -> LoggedError:
                 if is_variable or not variable:
                     return LoggedError(line, name, Evidence(source, line), variable)
     return LoggedError(lines[0], "", Evidence(source, lines[0]))
+
+
+def classify(error: str, patterns: Mapping[str, str], otherwise: str = "other") -> str:
+    """Return the first case whose pattern occurs in a component's error."""
+    return next((case for case, pattern in patterns.items() if re.search(pattern, error)), otherwise)

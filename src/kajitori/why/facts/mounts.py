@@ -8,6 +8,7 @@ from kajitori.api.meta import Object, namespace_of
 from kajitori.why.facts.containers import Container
 from kajitori.why.view import View
 
+TOKEN_DIRECTORY = "/var/run/secrets/kubernetes.io/serviceaccount"
 _PATH = re.compile(r"(?<![\w:/.])(?:/[\w.@+-]+)++(?!: line |: ?\d)")
 """Not the name of the script that reports an error."""
 
@@ -38,7 +39,7 @@ class Mount:
         return str((self.volume.get("persistentVolumeClaim") or {}).get("claimName", ""))
 
     def covers(self, path: str) -> bool:
-        return bool(self.entry) and f"{path}/".startswith(f"{self.path}/")
+        return f"{path}/".startswith(f"{self.path}/")
 
     def file_at(self, path: str) -> str:
         """The name in the volume of a path that it covers."""
@@ -57,11 +58,20 @@ class Mount:
 
 
 def mounts_of(container: Container) -> list[Mount]:
-    """The innermost first, and then the volumes that it does not mount."""
+    """The innermost first."""
     volumes = {each["name"]: each for each in container.pod["spec"].get("volumes") or ()}
     mounted = [Mount(volumes[each["name"]], each) for each in container.spec.get("volumeMounts") or ()]
-    others = [Mount(each, {}) for name, each in volumes.items() if all(one.name != name for one in mounted)]
-    return [*sorted(mounted, key=lambda each: -len(each.path)), *others]
+    return sorted(mounted, key=lambda each: -len(each.path))
+
+
+def config_map_mounts(container: Container) -> list[Mount]:
+    return [each for each in mounts_of(container) if "configMap" in each.volume]
+
+
+def unmounted_volumes(container: Container) -> list[Mount]:
+    """Those of its pod that it does not mount."""
+    mounted = {each.name for each in mounts_of(container)}
+    return [Mount(each, {}) for each in container.pod["spec"].get("volumes") or () if each["name"] not in mounted]
 
 
 def mount_at(container: Container, path: str) -> Mount | None:

@@ -111,13 +111,13 @@ async def elsewhere(view: View, resource: Resource, name: str) -> list[Object]:
     return await view.some(resource, fields=f"metadata.name={name}") if is_plain and resource.namespaced else []
 
 
+async def namespaces_with(view: View, resource: Resource, name: str) -> list[str]:
+    return [namespace_of(each) for each in await elsewhere(view, resource, name)]
+
+
 async def services_elsewhere(view: View, name: str, client: Object) -> list[Object]:
     """The Services of this name that a pod may mean. One beside a copy of its workload serves another installation."""
-    workload = (await view.owners(client))[-1]
-    copies = await elsewhere(view, workload_kind(workload) or core.POD, name_of(workload))
-    taken = set(map(namespace_of, copies)) - {namespace_of(client)}
+    workload = await view.workload_of(client)
+    copies = await namespaces_with(view, workload_kind(workload) or core.POD, name_of(workload))
+    taken = set(copies) - {namespace_of(client)}
     return [each for each in await elsewhere(view, core.SERVICE, name) if namespace_of(each) not in taken]
-
-
-async def name_workload(pod: Object, view: View) -> str:
-    return name_of((await view.owners(pod))[-1])

@@ -88,10 +88,10 @@ async def writes_on_path(pod: Object, view: View) -> Sequence[Write]:
     async def read() -> list[Write]:
         if not await recent_writes(namespace_of(pod), view):
             return []
-        path, workload = await path_of(pod, view), (await view.owners(pod))[-1]
+        path, workload = await path_of(pod, view), await view.workload_of(pod)
         refs = {*path.servers, *await _list_changed_fronts(pod, view)}
         for each in path.pods:
-            refs |= {Ref.of((await view.owners(each))[-1]), *_list_sources(each)}
+            refs |= {Ref.of(await view.workload_of(each)), *_list_sources(each)}
 
         found = []
         created_s = _created_s(workload)
@@ -111,12 +111,12 @@ async def writes_on_path(pod: Object, view: View) -> Sequence[Write]:
 async def find_newcomers(fronts: Collection[Ref], path: Path, creations: Iterable[Write], view: View) -> list[Write]:
     """Return the creations of these fronts, and of workloads that a Service of the path selects, that call one, or
     that mount one of its claims. They came after the first of its workloads was installed."""
-    workloads = [(await view.owners(each))[-1] for each in path.pods]
+    workloads = [await view.workload_of(each) for each in path.pods]
     installed_s = min(map(_created_s, workloads)) + _INSTALLING_S
     claims, found = {name for each in path.pods for name in claim_names(each)}, []
     for write in (each for each in creations if each.time_s > installed_s):
         pods = [each for each in await view.some(core.POD, write.ref.namespace) if _created_s(each) > installed_s]
-        own = [each for each in pods if Ref.of((await view.owners(each))[-1]) == write.ref]
+        own = [each for each in pods if Ref.of(await view.workload_of(each)) == write.ref]
         with suppress(Unreadable):
             is_client = own and path.servers.keys() & await servers_named_by(own[0], view)
             shares_claim = own and claims & set(claim_names(own[0]))

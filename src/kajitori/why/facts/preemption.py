@@ -61,4 +61,4 @@ async def _describe_preemptor(event: Object, view: View) -> str:
     priority = f"priority {pod['spec'].get('priority', 0)}"
     if name := pod["spec"].get("priorityClassName"):
         priority = f"PriorityClass {name}, {priority}"
-    return f"{Ref.of((await view.owners(pod))[-1])} ({priority})"
+    return f"{Ref.of(await view.workload_of(pod))} ({priority})"

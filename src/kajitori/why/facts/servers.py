@@ -59,7 +59,7 @@ def product_of(server: Container) -> str:
     ports = {each["containerPort"] for each in server.spec.get("ports") or ()}
     by_port = next((name for name, (_, port) in _PRODUCTS.items() if port in ports), "")
     image = server.spec.get("image", "").rpartition("/")[2]
-    programs = re.findall(r"\b(?:redis-server|postgres(?= -)|mysqld|mongod)\b", " ".join(server.words))
+    programs = re.findall(r"\b(?:redis-server|postgres(?= -)|mysqld|mongod)\b", server.command_text)
     return product_in(" ".join((image, *programs))) or by_port
 
 

@@ -13,6 +13,7 @@ from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.controllers import is_platform
 from kajitori.why.facts.names import closest, stem
+from kajitori.why.facts.status import is_healthy
 from kajitori.why.kinds import is_a
 from kajitori.why.observations import Part
 from kajitori.why.repairs import template_of
@@ -142,6 +143,10 @@ async def pods_of(service: Object, view: View) -> list[Object]:
         return sorted((pod for pod in pods if not is_terminal(pod) and not is_deleting(pod)), key=name_of)
 
     return await view.once(("pods of", key_of(service)), read)
+
+
+async def healthy_pods_of(service: Object, view: View) -> list[Object]:
+    return [each for each in await pods_of(service, view) if is_healthy(each)]
 
 
 async def find_dns_service(view: View) -> Object | None:

@@ -10,7 +10,7 @@ from kajitori.api.meta import Object, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.why.facts.claims import users_of
 from kajitori.why.facts.containers import Container
-from kajitori.why.facts.mounts import Mount, mount_at, mounts_of, paths_in
+from kajitori.why.facts.mounts import Mount, config_map_mounts, mount_at, mounts_of, paths_in
 from kajitori.why.facts.names import is_typo, listed, pairs
 from kajitori.why.facts.variables import Variable, variables_of
 from kajitori.why.view import Unreadable, View
@@ -86,9 +86,7 @@ async def describe_volumes(container: Container, error: str, view: View) -> list
     """The volume of a path in the error, or else the claims that other pods use too."""
     mounts = [each for path in paths_in(error) if (each := mount_at(container, path)) and not each.source][:1]
     if not mounts:
-        mounts = [
-            each for each in mounts_of(container) if each.entry and await _list_other_users(container, each, view)
-        ]
+        mounts = [each for each in mounts_of(container) if await _list_other_users(container, each, view)]
     return [await _describe_volume(container, each, view) for each in mounts if "serviceaccount" not in each.path]
 
 
@@ -118,7 +116,7 @@ class _Line(NamedTuple):
 
 async def _read_lines(container: Container, view: View) -> list[_Line]:
     found = []
-    for mount in (each for each in mounts_of(container) if each.entry and "configMap" in each.volume):
+    for mount in config_map_mounts(container):
         for key, content in (await mount.files(container.pod, view) or {}).items():
             if mount.entry.get("subPath", key) != key:
                 continue
@@ -156,7 +154,7 @@ def _describe(name: str, variable: Variable) -> Setting:
 
 def _split_arguments(container: Container) -> Iterator[str]:
     """Each option with its value, also within the script of a shell."""
-    if len(line := " ".join(container.words)) <= _FILE_MAX:
+    if len(line := container.command_text) <= _FILE_MAX:
         option = r"(?<!\S)(?:--?(?![ce] )\w[\w.:+-]*(?:[= ](?!-)[^\s;&|]+)?|[\w.-]+=[^\s;&|()'\"]+(?![^\s;]))"
         yield from (each for each in re.findall(option, line) if len(each) <= _TEXT_MAX)
 

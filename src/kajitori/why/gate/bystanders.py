@@ -72,6 +72,6 @@ def _texts_in_spec(obj: Object) -> set[str]:
 async def _has_other_user(resource: Resource, name: str, namespace: str, own: Object, view: View) -> bool:
     for kind in _USERS:
         for user in (await view.index(kind, namespace, _references)).get((resource, name), ()):
-            if uid_of((await view.owners(user))[-1]) != uid_of(own):
+            if uid_of(await view.workload_of(user)) != uid_of(own):
                 return True
     return False
