@@ -5,6 +5,7 @@ A container here is a process with its own mount namespace, and its cgroup is a 
 
 import asyncio
 import json
+import math
 import os
 import signal
 import subprocess
@@ -113,6 +114,24 @@ async def test_a_renewed_hold_writes_the_quota_again_but_not_after_its_end(machi
         held.release()
         assert not await is_written_in(held)
     assert quotas(file) == [FREE]
+
+
+async def test_a_renewal_that_comes_just_after_the_guard_leaves_no_low_quota(machine, monkeypatch):
+    file, write_text, is_written = machine.run(), Path.write_text, asyncio.Event()
+    async with machine.holding() as held:
+
+        def write_after_the_guard(path, text):
+            monkeypatch.setattr(Path, "write_text", write_text)
+            monkeypatch.setattr(held, "_now", lambda: math.inf)
+            path.write_text(FREE)
+            machine.containers.record.write_text("")
+            path.write_text(text)
+            is_written.set()
+
+        monkeypatch.setattr(Path, "write_text", write_after_the_guard)
+        with held.renewing(0.01):
+            await is_written.wait()
+            assert quotas(file) == [FREE]
 
 
 async def test_an_error_ends_the_hold(machine):

@@ -13,6 +13,7 @@ from collections.abc import AsyncIterator, Callable, Collection, Iterable, Itera
 from contextlib import asynccontextmanager, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 from kajitori.kit.clock import Clock
 from kajitori.kit.mounts import Place
@@ -83,12 +84,27 @@ class Containers:
         return status.st_mtime >= since_s
 
 
+class _Change(NamedTuple):
+    """One setting of a held container, as a line of the record has it."""
+
+    held: str
+    before: str
+    file: str
+
+    def overwrite(self, value: str) -> None:
+        with suppress(OSError):  # the container may have ended
+            if Path(self.file).read_text().strip() == self.held:  # otherwise, it was resized or released meanwhile
+                Path(self.file).write_text(value)
+
+
 class Hold:
     def __init__(self, record: Path) -> None:
         self._record = record
         self._now = asyncio.get_running_loop().time
         self._began_s = self._now()
         self._ended_s = self._began_s + HOLD_MAX_S
+        self._changes: list[_Change] = []
+        """Also kept here, because the guard may empty the record just before a late write of this process."""
         self.containers: list[Container] = []
         """Those that are or were held."""
 
@@ -105,16 +121,17 @@ class Hold:
         with suppress(OSError):
             settings = find_quota_settings(container)
             for file, held in settings.items():
-                before = file.read_text().strip()
+                change = _Change(held, file.read_text().strip(), str(file))
                 with self._record.open("a") as record:
-                    record.write(f"{held}|{before}|{file}\n")
+                    record.write("|".join(change) + "\n")
+                self._changes.append(change)
                 file.write_text(held)
-            if settings and container not in self.containers:
+            if settings:
                 self.containers.append(container)
 
     @contextmanager
     def renewing(self, interval_s: float) -> Iterator[None]:
-        """At this interval within the block, lets the containers go for an instant.
+        """At this interval within the block, writes the low quota again.
 
         A kernel such as 6.12 can stop a process in the middle of a write, and it then keeps the file's lock. What it
         has used beyond its quota can take the whole hold to pay back. A new quota cancels that debt.
@@ -128,13 +145,17 @@ class Hold:
     async def _keep_renewing(self, interval_s: float) -> None:
         await asyncio.sleep(interval_s)
         while self.is_active:
-            _release(self._record)
-            for container in self.containers:
-                self.add(container)
-            await asyncio.sleep(interval_s)
+            for each in self._changes:
+                each.overwrite(each.held)
+            if self.is_active:
+                await asyncio.sleep(interval_s)
+        self.release()  # the last renewal may have undone the work of the guard
 
     def release(self) -> None:
         self._ended_s = min(self._now(), self._ended_s)
+        while self._changes:
+            change = self._changes.pop()
+            change.overwrite(change.before)
         _release(self._record)
 
 
@@ -161,10 +182,9 @@ def find_quota_settings(container: Container) -> dict[Path, str]:
 def _release(record: Path) -> None:
     if lines := record.read_text().splitlines():
         for line in reversed(lines):
-            with suppress(OSError, ValueError):  # the container may have ended
+            with suppress(ValueError):  # its writer may have been killed within the line
                 held, before, file = line.split("|", 2)
-                if Path(file).read_text().strip() == held:  # otherwise, the container was resized meanwhile
-                    Path(file).write_text(before)
+                _Change(held, before, file).overwrite(before)
         os.truncate(record, 0)
 
 
