@@ -15,6 +15,8 @@ from pathlib import Path
 
 import pytest
 
+from kajitori.api.times import parse_timestamp
+from kajitori.kubelet.runtime.hold import HOLD_MAX_S
 from tools.harness.cluster import NOTES, ROOT, TIMEOUT, eventually
 from tools.harness.named_cluster import NamedCluster
 
@@ -106,10 +108,12 @@ def test_postgresql_under_load_has_consistent_sums_and_no_probe_fails(demo, tmp_
             committed.append(int(query(demo, TRANSACTIONS)))
             archives.append(back_up_to(demo, tmp_path / f"{number}.tar.gz") if number % 2 else make_scheduled(demo))
     events = json.loads(demo.kubectl("-n", "notes", "get", "events", "-o", "json"))["items"]
-    assert not [each["message"] for each in events if re.match("(Liveness|Readiness) probe", each["message"])]
-
-    holds = [each["message"] for each in events if each["reason"] == "HeldForCopy"]
-    record_property("holds", holds)
+    holds = [each for each in events if each["reason"] == "HeldForCopy"]
+    record_property("holds", [each["message"] for each in holds])
+    # The patch has restarted the database, so its clients may fail their probes until shortly before the first backup.
+    held_s = min(parse_timestamp(each["firstTimestamp"]) for each in holds) - HOLD_MAX_S
+    failures = [each for each in events if re.match("(Liveness|Readiness) probe", each["message"])]
+    assert not [each["message"] for each in failures if parse_timestamp(each["lastTimestamp"]) >= held_s]
     assert "HeldForCopy" in demo.kubectl("-n", "notes", "describe", "pod", "database-0")
     restarts = "jsonpath={.status.containerStatuses[0].restartCount}"
     assert demo.kubectl("-n", "notes", "get", "pod", "database-0", "-o", restarts) == "0"
