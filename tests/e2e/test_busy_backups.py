@@ -113,6 +113,7 @@ def test_postgresql_under_load_has_consistent_sums_and_no_probe_fails(demo, tmp_
     # The patch has restarted the database, so its clients may fail their probes until shortly before the first backup.
     held_s = min(parse_timestamp(each["firstTimestamp"]) for each in holds) - HOLD_MAX_S
     failures = [each for each in events if re.match("(Liveness|Readiness) probe", each["message"])]
+    assert not [each["message"] for each in failures if each["involvedObject"]["name"] == "database-0"]
     assert not [each["message"] for each in failures if parse_timestamp(each["lastTimestamp"]) >= held_s]
     assert "HeldForCopy" in demo.kubectl("-n", "notes", "describe", "pod", "database-0")
     restarts = "jsonpath={.status.containerStatuses[0].restartCount}"
