@@ -4,7 +4,6 @@ import re
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, status_of
-from kajitori.kit.translations import Message
 from kajitori.why.check import check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import Address, addresses_of
@@ -64,5 +63,5 @@ async def _find_later_container(init: Container, view: View) -> tuple[str, str, 
     for port in _LOOPBACK.findall(f"{log.gist}\n{command}"):
         for other in init.pod["spec"]["containers"]:
             if re.search(rf"\b{port}\b", str([other.get(field) for field in ("ports", "command", "args")])):
-                return port, other["name"], [Evidence(Message("command"), command), log.evidence()]
+                return port, other["name"], [init.quote_command(), log.evidence()]
     return None
